@@ -8,7 +8,7 @@ import subprocess
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 from harness.spaces import SpacesCluster
-from secured import SecuredMember, Security, exchange
+from secured import DNS_WITHOUT_TOKEN, SPACES, SecuredMember, Security, exchange
 
 ETCD = pathlib.Path(ETCDCTL).with_name("etcd")
 FRIEND, STRANGER = "http://friend.test:80", "http://stranger.test:80"
@@ -46,8 +46,9 @@ def answers_of(address):
             for (method, path, more), host, origin in itertools.product(requests, hosts, (None, FRIEND, STRANGER))}
 
 
-def restrictions_are_enforced_as_etcd_does():
-    for flags in (RESTRICTIONS, ("--enable-grpc-gateway=false",), ("--cors", "*", "--host-whitelist", "*")):
+def restrictions_are_enforced_as_etcd_does_but_other_origins_are_refused():
+    table = [(RESTRICTIONS, {STRANGER}), (("--enable-grpc-gateway=false",), {FRIEND, STRANGER}), (("--cors", "*", "--host-whitelist", "*"), set())]
+    for flags, refused_origins in table:
         with Cluster(2, start=False) as cluster:
             for member, program in zip(cluster.members, ([str(ETCD)], [QUORATE, "etcd"])):
                 client, peer = f"http://{member.etcd}", f"http://{member.peer}"
@@ -58,7 +59,15 @@ def restrictions_are_enforced_as_etcd_does():
             cluster.wait_healthy()
             theirs, ours = (answers_of(member.etcd) for member in cluster.members)
             assert {status for status, _ in theirs.values()} >= ({200, 421} if flags == RESTRICTIONS else {200, 404}), theirs
-            assert theirs == ours, (flags, {request: (theirs[request], ours[request]) for request in theirs if theirs[request] != ours[request]})
+
+            # etcd executes the request of any page, and only keeps the browser from reading the response.
+            for request, answer in ours.items():
+                _, _, host, origin = request
+                if origin in refused_origins:
+                    is_known = host in ("127.0.0.1:1", "[::1]:1") or (host == "known.test" and flags == RESTRICTIONS)
+                    assert answer == (403 if is_known else 421, None), (flags, request)
+                else:
+                    assert answer == theirs[request], (flags, request)
             assert "has no effect" not in cluster.members[1].log_text()
 
 
@@ -66,7 +75,7 @@ def restrictions_hold_on_worker_threads_http2_and_the_other_ports():
     with SecuredMember(Security(flags=(*RESTRICTIONS, "--reactors", "2", "--home-connections", "0"))) as member:
         for listener in ("etcd", "admin", ("own", "tenant")):
             address = member.at[listener]
-            for host, origin, expected in [("known.test", FRIEND, (200, FRIEND)), ("known.test", STRANGER, (200, None)),
+            for host, origin, expected in [("known.test", FRIEND, (200, FRIEND)), ("known.test", STRANGER, (403, None)),
                                            ("other.test", FRIEND, (421, None))]:
                 assert send(address, "POST", "/v3/kv/range", host, origin) == expected, (listener, host, origin)
                 assert send_with_curl(f"http://{address}", "--http2-prior-knowledge", "-H", f"Host: {host}", "-H", f"Origin: {origin}") == expected
@@ -107,7 +116,7 @@ def wait_for_findings(endpoint, status, *headlines, flags=()):
     return wait_for(headlines, poll)
 
 
-def consul_acls_warn_until_the_other_ports_are_closed():
+def consul_acls_on_a_member_that_is_declared_open_warn_until_the_other_ports_are_closed():
     with Cluster(1, start=False) as cluster:
         member, consul = cluster.members[0], f"127.0.0.1:{free_ports(1)[0]}"
         cluster.flags = ("--listen-consul", consul, "--consul", "acl.enabled=true,acl.default_policy=deny")
@@ -126,6 +135,16 @@ def consul_acls_warn_until_the_other_ports_are_closed():
         wait_for_findings(member.admin, 0, "space default: the client ports are protected")
         with socket.socket() as link:
             assert link.connect_ex(("127.0.0.1", int(member.etcd.partition(":")[2]))) != 0
+
+
+def acls_need_no_warning_if_administration_needs_root():
+    with SecuredMember(Security(consul_policy="deny", znode_acls=True, is_declared_open=False)) as member:
+        headlines = [f"space {space}: open to anyone who can connect" for space in SPACES]
+        findings = wait_for_findings(member.at["etcd"], 1, *headlines, DNS_WITHOUT_TOKEN)
+        for headline in headlines:
+            etcd_ports = [line for line in findings[headline]["details"] if "etcd port" in line or "admin port" in line]
+            assert etcd_ports and all(line.endswith("administration and backups need root") for line in etcd_ports), findings[headline]
+            assert findings[headline]["severity"] == "note"
 
 
 def spaces_of_other_members_are_grouped_and_their_names_withheld():
@@ -153,6 +172,7 @@ def spaces_of_other_members_are_grouped_and_their_names_withheld():
 
 
 if __name__ == "__main__":
-    run([restrictions_are_enforced_as_etcd_does, restrictions_hold_on_worker_threads_http2_and_the_other_ports,
-         the_host_whitelist_does_not_apply_to_tls_or_the_metrics_port, none_closes_a_port, consul_acls_warn_until_the_other_ports_are_closed,
+    run([restrictions_are_enforced_as_etcd_does_but_other_origins_are_refused, restrictions_hold_on_worker_threads_http2_and_the_other_ports,
+         the_host_whitelist_does_not_apply_to_tls_or_the_metrics_port, none_closes_a_port,
+         consul_acls_on_a_member_that_is_declared_open_warn_until_the_other_ports_are_closed, acls_need_no_warning_if_administration_needs_root,
          spaces_of_other_members_are_grouped_and_their_names_withheld])

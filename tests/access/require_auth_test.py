@@ -13,27 +13,20 @@ import subprocess
 
 import grpc
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, Member, free_ports, run, wait_for
 from harness.consul import dns_wire
 from harness.consul.jwt import Signer, method_body
 from harness.zookeeper import wire as zk
 from console_test import READS as CONSOLE_READS
 import routes
-from routes import KEY, PUBLIC, SECRET
+from routes import JOIN, KEY, PUBLIC, SECRET
 from routes_test import DENIED, NO_CONNECTION, first_response, outcome, refuses_connections
-from secured import exchange
+from secured import exchange, program
 
 SPACES = ("default", "tenant", "restored")
 MADE_UP_TOKEN = "abcdefghijklmnop.1"
 OPEN_PAGES = ("/health", "/livez", "/readyz", "/version")
 WEBSOCKET = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
-
-
-def program(*arguments, check=True):
-    done = subprocess.run([QUORATE, *map(str, arguments)], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
-    if check and done.returncode != 0:
-        raise CommandFailed(f"quorate {arguments}: {done.stdout}{done.stderr}")
-    return done
 
 
 class SecureCluster(Cluster):
@@ -124,7 +117,8 @@ ALL = {"etcd", "consul", "zookeeper"}
 # ---- callers without valid credentials. Each function yields the routes that served such a caller.
 
 def etcd_routes():
-    return ((f"/{service}/{method}", paths) for service, rows in routes.ETCD.items() for method, access, *paths in rows if access != PUBLIC)
+    return ((f"/{service}/{method}", paths) for service, rows in routes.ETCD.items() for method, access, *paths in rows
+            if access not in (PUBLIC, JOIN))
 
 
 def is_refusal(text):
@@ -232,7 +226,7 @@ def run_across(cluster, spaces, certificate=None, headers=None):
 # ---- cases
 
 def spaces_without_users_admit_only_the_administrator():
-    with SecureCluster() as cluster:
+    with SecureCluster("--cors", "https://friend.test") as cluster:
         cluster.start()
         cluster.fill("default")
         cluster.fill("tenant")
@@ -270,10 +264,10 @@ def spaces_without_users_admit_only_the_administrator():
             CONSOLE_READS, CONSOLE_READS[1:], ()]
         assert outcome(200, run_across(cluster, ["tenant", "restored"])) == DENIED
 
-        # A browser presents its user's certificate for any page, so the certificate counts only for the server's own pages.
+        # A browser presents its user's certificate for any page, so the certificate counts only for the server's own pages, whatever --cors says.
         assert KEY in next(served_by_websocket(cluster, "tenant", "root", f"https://{cluster.at['own', 'tenant']}"))[1]
-        assert not list(served_by_websocket(cluster, "tenant", "root", "https://stranger.test"))
-        for origin, status in ((f"https://{cluster.first.etcd}", "200"), ("https://stranger.test", "403")):
+        assert not list(served_by_websocket(cluster, "tenant", "root", "https://friend.test"))
+        for origin, status in ((f"https://{cluster.first.etcd}", "200"), ("https://friend.test", "403")):
             curl = ["curl", "-so", "/dev/null", "-w", "%{http_version} %{http_code}", "--noproxy", "*", "-H", f"Origin: {origin}", "-d", "{}",
                     *cluster.client_flags("root")[2:], f"https://{cluster.first.etcd}/v3/cluster/member/list"]
             assert subprocess.run(curl, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stdout == f"2 {status}"

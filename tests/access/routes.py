@@ -8,10 +8,14 @@ KEY = base64.b64encode(SECRET.encode()).decode()
 
 PUBLIC = "public"  # The route needs no credentials.
 USER = "user"  # The route needs a user, if the space has users.
-ROOT = "root"  # The route administers spaces. The users of `default` authorize it, and other spaces refuse it.
+ADMIN = "admin"  # Like USER, but a node that guards its administration admits only root, even if the space has no users.
+OVERVIEW = "overview"  # Like USER, but only `default` serves the route.
+ROOT = "root"  # Like ADMIN, but only `default` serves the route.
+JOIN = "join"  # Only `default` serves the route. It needs no credentials, because the request holds a join token.
 GUARDED = "guarded"  # An ACL refuses the request.
 FILTERED = "filtered"  # The request succeeds, but the ACLs remove data from the response.
 MANAGEMENT = "management"  # Consul's ACLs refuse the request even if their default policy is allow.
+ONLY_IN_DEFAULT = (OVERVIEW, ROOT, JOIN)
 
 # ---- etcd's API: for each gRPC service, rows of (method, access, its paths in the JSON gateway)
 
@@ -24,24 +28,25 @@ ETCD = {
         ("LeaseGrant", USER, "lease/grant"), ("LeaseRevoke", USER, "lease/revoke", "kv/lease/revoke"), ("LeaseKeepAlive", USER, "lease/keepalive"),
         ("LeaseTimeToLive", USER, "lease/timetolive", "kv/lease/timetolive"), ("LeaseLeases", USER, "lease/leases", "kv/lease/leases")],
     "etcdserverpb.Cluster": [
-        ("MemberAdd", USER, "cluster/member/add"), ("MemberRemove", USER, "cluster/member/remove"), ("MemberUpdate", USER, "cluster/member/update"),
-        ("MemberList", USER, "cluster/member/list"), ("MemberPromote", USER, "cluster/member/promote")],
+        ("MemberAdd", ADMIN, "cluster/member/add"), ("MemberRemove", ADMIN, "cluster/member/remove"),
+        ("MemberUpdate", ADMIN, "cluster/member/update"), ("MemberList", USER, "cluster/member/list"),
+        ("MemberPromote", ADMIN, "cluster/member/promote")],
     "etcdserverpb.Maintenance": [
         ("Alarm", USER, "maintenance/alarm"), ("Status", USER, "maintenance/status"), ("Defragment", USER, "maintenance/defragment"),
         ("Hash", USER, "maintenance/hash"), ("HashKV", USER, "maintenance/hashkv"), ("Snapshot", USER, "maintenance/snapshot"),
-        ("MoveLeader", USER, "maintenance/transfer-leadership"), ("Downgrade", USER, "maintenance/downgrade")],
+        ("MoveLeader", ADMIN, "maintenance/transfer-leadership"), ("Downgrade", ADMIN, "maintenance/downgrade")],
     "etcdserverpb.Auth": [
-        ("AuthStatus", PUBLIC, "auth/status"), ("Authenticate", PUBLIC, "auth/authenticate"), ("AuthEnable", USER, "auth/enable"),
-        ("AuthDisable", USER, "auth/disable"), ("UserAdd", USER, "auth/user/add"), ("UserGet", USER, "auth/user/get"),
-        ("UserList", USER, "auth/user/list"), ("UserDelete", USER, "auth/user/delete"), ("UserChangePassword", USER, "auth/user/changepw"),
-        ("UserGrantRole", USER, "auth/user/grant"), ("UserRevokeRole", USER, "auth/user/revoke"), ("RoleAdd", USER, "auth/role/add"),
-        ("RoleGet", USER, "auth/role/get"), ("RoleList", USER, "auth/role/list"), ("RoleDelete", USER, "auth/role/delete"),
-        ("RoleGrantPermission", USER, "auth/role/grant"), ("RoleRevokePermission", USER, "auth/role/revoke")],
+        ("AuthStatus", PUBLIC, "auth/status"), ("Authenticate", PUBLIC, "auth/authenticate"), ("AuthEnable", ADMIN, "auth/enable"),
+        ("AuthDisable", ADMIN, "auth/disable"), ("UserAdd", ADMIN, "auth/user/add"), ("UserGet", USER, "auth/user/get"),
+        ("UserList", ADMIN, "auth/user/list"), ("UserDelete", ADMIN, "auth/user/delete"), ("UserChangePassword", ADMIN, "auth/user/changepw"),
+        ("UserGrantRole", ADMIN, "auth/user/grant"), ("UserRevokeRole", ADMIN, "auth/user/revoke"), ("RoleAdd", ADMIN, "auth/role/add"),
+        ("RoleGet", USER, "auth/role/get"), ("RoleList", ADMIN, "auth/role/list"), ("RoleDelete", ADMIN, "auth/role/delete"),
+        ("RoleGrantPermission", ADMIN, "auth/role/grant"), ("RoleRevokePermission", ADMIN, "auth/role/revoke")],
     "v3lockpb.Lock": [("Lock", USER, "lock/lock"), ("Unlock", USER, "lock/unlock")],
     "v3electionpb.Election": [
         ("Campaign", USER, "election/campaign"), ("Proclaim", USER, "election/proclaim"), ("Leader", USER, "election/leader"),
         ("Observe", USER, "election/observe"), ("Resign", USER, "election/resign")],
-    "quoratepb.Cluster": [("MemberReplace", USER), ("FinishUpgrade", USER)],
+    "quoratepb.Cluster": [("MemberReplace", ADMIN), ("FinishUpgrade", ADMIN)],
     "quorate.v1.Locks": [
         ("Acquire", USER, "locks/acquire"), ("Hold", USER, "locks/hold"), ("AwaitEnd", USER, "locks/await-end"), ("Renew", USER, "locks/renew"),
         ("Release", USER, "locks/release"), ("Check", USER, "locks/check"), ("Guard", USER, "locks/guard"), ("Unguard", USER, "locks/unguard"),
@@ -51,22 +56,28 @@ ETCD = {
         ("Confirm", ROOT, "backups/confirm")],
     "quorate.v1.Spaces": [
         ("Create", ROOT, "spaces/create"), ("Update", ROOT, "spaces/update"), ("Delete", ROOT, "spaces/delete"), ("Move", ROOT, "spaces/move"),
-        ("SetPolicy", ROOT, "spaces/set-policy"), ("Describe", ROOT, "spaces/describe"), ("List", ROOT, "spaces/list"),
-        ("Balance", ROOT, "spaces/balance"), ("Count", USER, "spaces/count"),
-        ("DescribeStandby", ROOT, "spaces/describe-standby"), ("PromoteStandby", ROOT, "spaces/promote-standby")],
+        ("SetPolicy", ROOT, "spaces/set-policy"), ("Describe", OVERVIEW, "spaces/describe"), ("List", OVERVIEW, "spaces/list"),
+        ("Balance", OVERVIEW, "spaces/balance"), ("Count", USER, "spaces/count"),
+        ("DescribeStandby", OVERVIEW, "spaces/describe-standby"), ("PromoteStandby", ROOT, "spaces/promote-standby")],
     "quorate.v1.Transactions": [
-        ("Run", USER, "dtx/run"), ("ListHeld", USER, "dtx/held"), ("Begin", USER, "dtx/begin"), ("Decide", USER, "dtx/decide"),
+        ("Run", USER, "dtx/run"), ("ListHeld", ADMIN, "dtx/held"), ("Begin", USER, "dtx/begin"), ("Decide", USER, "dtx/decide"),
         ("Abort", USER, "dtx/abort"), ("Get", USER, "dtx/get"), ("List", USER, "dtx/list"), ("Resolve", USER, "dtx/resolve"),
         ("Prepare", USER, "dtx/prepare"), ("Finish", USER, "dtx/finish")],
     "quorate.v1.Traffic": [
-        ("Top", USER, "traffic/top"), ("Storage", USER, "traffic/storage"), ("Disconnect", USER, "traffic/disconnect"),
+        ("Top", ADMIN, "traffic/top"), ("Storage", ADMIN, "traffic/storage"), ("Disconnect", ADMIN, "traffic/disconnect"),
         ("ListLimits", USER, "traffic/list-limits"), ("SetLimit", ROOT, "traffic/set-limit"), ("SetLogLevel", ROOT, "traffic/set-log-level")],
-    "quorate.v1.Journal": [("History", USER, "journal/history")],
-    "quorate.v1.Znodes": [("Import", USER)],
+    "quorate.v1.Journal": [("History", ADMIN, "journal/history")],
+    "quorate.v1.Credentials": [
+        ("Create", ROOT, "credentials/create"), ("List", ROOT, "credentials/list"), ("Revoke", ROOT, "credentials/revoke"),
+        ("Join", JOIN, "credentials/join")],
+    "quorate.v1.Znodes": [("Import", ADMIN)],
     "grpc.health.v1.Health": [("Check", PUBLIC), ("Watch", PUBLIC)],
     "grpc.reflection.v1.ServerReflection": [("ServerReflectionInfo", PUBLIC)],
     "grpc.reflection.v1alpha.ServerReflection": [("ServerReflectionInfo", PUBLIC)],
 }
+# The methods that the role quorate-backup and the secret of --backup-secret-file open.
+BACKUP_METHODS = {"/etcdserverpb.Maintenance/Snapshot", "/quorate.v1.Spaces/List", "/quorate.v1.Backups/Pin", "/quorate.v1.Backups/Read",
+                  "/quorate.v1.Backups/Confirm"}
 
 
 def field(number, value):

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Calls every route of every listener without credentials, for each way of securing a cluster, and compares the results with routes.py
-and with what `quorate doctor` says. Needs Debian's python3-grpcio.
+and with what `quorate doctor` says. The members are declared open; protections_test.py has the others. Needs Debian's python3-grpcio.
 
 Usage: routes_test.py [--slow] [case...]. Each protection occurs in a default case; --slow has the other combinations.
 """
@@ -18,8 +18,8 @@ from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT as TREE, free_ports,
 from harness.consul import dns_wire
 from harness.zookeeper import wire as zk
 import routes
-from routes import FILTERED, GUARDED, KEY, MANAGEMENT, PUBLIC, ROOT, SECRET
-from secured import NO_GATEWAY, SPACES, SecuredMember, Security, exchange
+from routes import FILTERED, GUARDED, JOIN, KEY, MANAGEMENT, ONLY_IN_DEFAULT, PUBLIC, SECRET
+from secured import DNS_WITHOUT_TOKEN, NO_GATEWAY, SPACES, SecuredMember, Security, exchange
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # Otherwise gRPC logs each refused handshake.
 SERVED, DENIED, ABSENT, NO_CONNECTION = "served", "denied", "absent", "no connection"
@@ -71,9 +71,9 @@ def outcome(status, text):
 
 
 def etcd_outcome(security, space, access):
-    if access == ROOT and space != "default":
+    if access in ONLY_IN_DEFAULT and space != "default":
         return DENIED
-    return DENIED if access != PUBLIC and space in security.users else SERVED
+    return DENIED if access not in (PUBLIC, JOIN) and space in security.users else SERVED
 
 
 def refuses_connections(attempt):
@@ -112,7 +112,7 @@ def probe_http(member, listener, space):
 
 def first_response(channel, path, metadata):
     """Returns the status code and the text of the first message, or of the error."""
-    call = channel.stream_stream(path)(iter([routes.ETCD_REQUESTS.get(path, (b"",))[0]]), timeout=PATIENCE_SECONDS, metadata=metadata)
+    call = channel.unary_stream(path)(routes.ETCD_REQUESTS.get(path, (b"",))[0], timeout=PATIENCE_SECONDS, metadata=metadata)
     try:
         return grpc.StatusCode.OK, next(call, b"").decode(errors="replace")
     except grpc.RpcError as error:
@@ -211,8 +211,10 @@ def case(name, security, default, tenant):
     """Builds a test case. `default` and `tenant` are the texts of the doctor's expected findings for those two spaces."""
     def doctor_agrees(member):
         done = member.quorate("doctor", "--json", check=False)
-        findings = [(one["severity"], one["what"].partition(": ")[2]) for one in json.loads(done.stdout)["findings"] if one["check"] == "access"]
+        findings = [(one["severity"], one["what"].rpartition(": ")[2]) for one in json.loads(done.stdout)["findings"] if one["check"] == "access"]
         expected = [("warning" if " expose" in words else "note", words) for words in (default, tenant)]
+        if security.consul_policy == "deny":
+            expected.append(("warning", DNS_WITHOUT_TOKEN))
         if sorted(findings) != sorted(expected):
             raise ValueError(f"the doctor says {findings}")
         return True

@@ -17,6 +17,8 @@ from routes import CHILD, COORDINATE, KEY, SECRET, ZNODE
 
 SPACES = ("default", "tenant")
 LOGIN = "owner:password"
+PASSWORD = "password"
+DNS_WITHOUT_TOKEN = "DNS on n1 finds no service, because Consul's ACLs deny it"
 NO_GATEWAY = "--enable-grpc-gateway=false"
 
 
@@ -30,6 +32,8 @@ class Security:
     znode_acls: bool = False
     zookeeper: str = ""  # "login" or "certificates"
     as_etcd: bool = False  # The member runs with etcd's flags. It then has a metrics port, and none for ZooKeeper or Consul.
+    etcd_only: bool = False  # The member runs with Quorate's flags, but has no port for ZooKeeper or Consul.
+    is_declared_open: bool = True
 
 
 def exchange(connection, method, path, body=None, headers=None):
@@ -42,10 +46,24 @@ def exchange(connection, method, path, body=None, headers=None):
     return response.status, text
 
 
+def program(*arguments, check=True):
+    done = subprocess.run([QUORATE, *map(str, arguments)], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+    if check and done.returncode != 0:
+        raise CommandFailed(f"quorate {arguments}: {done.stdout}{done.stderr}")
+    return done
+
+
+def administer(member, *arguments, check=True):
+    """Runs a command as root, through the admin socket."""
+    return program(*arguments, "--data-dir", member.data_dir, "--timeout", "60", check=check)
+
+
 class SecuredMember(Cluster):
     def __init__(self, security):
         super().__init__(1, start=False)
         self.security, self.member, self.stack = security, self.members[0], contextlib.ExitStack()
+        self.is_declared_open = security.is_declared_open
+        self.has_other_protocols = not (security.as_etcd or security.etcd_only)
         names = ["metrics", "admin_server", "zookeeper_metrics", *itertools.product(("own", "zookeeper", "consul", "dns"), SPACES)]
         self.at = {name: f"127.0.0.1:{port}" for name, port in zip(names, free_ports(len(names)))}
         self.at.update(etcd=self.member.etcd, admin=self.member.admin)
@@ -60,13 +78,11 @@ class SecuredMember(Cluster):
             start = self.start_as_etcd if self.security.as_etcd else self.start
             start([flag for flag in self.security.flags if flag != NO_GATEWAY])  # The test data goes through the gateway.
             wait_for("the member", lambda: self.call("default", "maintenance/status").get("leader"))
-            wait_for("a space", lambda: self.quorate("space", "create", "tenant", "--listen", self.at["own", "tenant"], *self.ports_of_tenant()))
+            wait_for("a space", lambda: self.administer("space", "create", "tenant", "--listen", self.at["own", "tenant"], *self.ports_of_tenant()))
             for space in SPACES:
                 self.fill(space)
             for space in reversed(self.security.users):
-                self.call(space, "auth/user/add", {"name": "root", "password": "password"})
-                self.call(space, "auth/user/grant", {"user": "root", "role": "root"})
-                self.call(space, "auth/enable")
+                self.enable_users(space)
             if NO_GATEWAY in self.security.flags:
                 self.member.kill()
                 start(self.security.flags)
@@ -94,6 +110,10 @@ class SecuredMember(Cluster):
             self.member.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "QUORATE_LISTEN_ADMIN": self.at["admin"]})
 
     def start(self, extra):
+        self.member.also_listens = [self.at["own", "default"] + "=default"]
+        self.member.start("--bcrypt-cost", "4", *(self.flags_of_other_protocols() if self.has_other_protocols else []), *self.tls_flags(), *extra)
+
+    def flags_of_other_protocols(self):
         security, port = self.security, lambda name: self.at[name].partition(":")[2]
         zookeeper = {"admin.serverPort": port("admin_server"), "metricsProvider.httpPort": port("zookeeper_metrics"),
                      "4lw.commands.whitelist": "*", "extendedTypesEnabled": "true", "clickhouseOperations": "true", "maxSessionTimeout": 600_000}
@@ -105,15 +125,14 @@ class SecuredMember(Cluster):
             zookeeper.update({"secureClientPort": port(("zookeeper", "default")), "secureClientPortAddress": "127.0.0.1",
                               "ssl.keyStore.location": store, "ssl.trustStore.location": self.ca.file})
         flags = ["--listen-zookeeper", "none" if security.zookeeper == "certificates" else self.at["zookeeper", "default"],
-                 "--zookeeper", ",".join(f"{key}={value}" for key, value in zookeeper.items()), "--bcrypt-cost", "4",
+                 "--zookeeper", ",".join(f"{key}={value}" for key, value in zookeeper.items()),
                  "--listen-consul", self.at["consul", "default"], "--listen-dns", self.at["dns", "default"]]
         if security.consul_policy:
             flags += ["--consul", f"acl.enabled=true,acl.default_policy={security.consul_policy}"]
-        self.member.also_listens = [self.at["own", "default"] + "=default"]
-        self.member.start(*flags, *self.tls_flags(), *extra)
+        return flags
 
     def ports_of_tenant(self):
-        kinds = () if self.security.as_etcd else ("zookeeper", "consul", "dns")
+        kinds = ("zookeeper", "consul", "dns") if self.has_other_protocols else ()
         return [word for kind in kinds for word in (f"--listen-{kind}", self.at[kind, "tenant"])]
 
     def context(self, with_certificate):
@@ -134,11 +153,14 @@ class SecuredMember(Cluster):
 
     def quorate(self, *arguments, check=True):
         tls = ["--cacert", str(self.ca.file), "--cert", str(self.certificate), "--key", str(self.key)] if self.tls else []
-        done = subprocess.run([QUORATE, *arguments, "--endpoints", self.at["etcd"], "--timeout", "60", *tls], capture_output=True, text=True,
-                              timeout=PATIENCE_SECONDS)
-        if check and done.returncode != 0:
-            raise CommandFailed(f"{arguments}: {done.stderr}")
-        return done
+        return program(*arguments, "--endpoints", self.at["etcd"], "--timeout", "60", *tls, check=check)
+
+    def administer(self, *arguments):
+        return administer(self.member, *arguments)
+
+    def enable_users(self, space):
+        self.administer("user", "add", f"root:{PASSWORD}", "--space", space)
+        self.administer("auth", "enable", "--space", space)
 
     def call(self, space, path, body=None):
         """Calls the JSON gateway with a certificate. The member needs a gateway, and the space must have no users yet."""
@@ -160,7 +182,7 @@ class SecuredMember(Cluster):
         wait_for(f"{space} to serve", lambda: self.call(space, "lease/grant", {"ID": 7, "TTL": 3600}))
         self.call(space, "kv/put", {"key": KEY, "value": KEY, "lease": 7})
         self.call(space, "kv/put", {"key": base64.b64encode(b"led/7").decode(), "value": KEY})  # The leader of the election "led".
-        if not self.security.as_etcd:
+        if self.has_other_protocols:
             self.fill_zookeeper(space)
             self.fill_consul(space)
 

@@ -22,8 +22,10 @@ ASK = """(said => { const it = window.%s = [], socket = new WebSocket('ws://%s/v
 
 
 def a_page_watches_with_a_token():
-    with Cluster(1) as cluster:
+    with Cluster(1, start=False) as cluster:
         member = cluster.members[0]
+        member.start("--cors", f"http://{member.admin}")  # The page comes from the admin port, which is another origin.
+        cluster.wait_healthy()
         for command in (["put", "foo", "bar"], ["user", "add", "root:pw"], ["user", "grant-role", "root", "root"], ["auth", "enable"]):
             subprocess.run([QUORATE, *command, "--endpoints", member.etcd], check=True, stdout=subprocess.DEVNULL)
         with urllib.request.urlopen(f"http://{member.etcd}/v3/auth/authenticate", b'{"name":"root","password":"pw"}') as answer:

@@ -93,7 +93,7 @@ def paths_and_methods(g):
         g("kv/range", "{}", method=method)
         g("nothing", "{}", method=method)
     g("watch", "", method="GET")
-    g("kv/range", "{}", "-H", "Origin: http://elsewhere", method="OPTIONS")
+    g("kv/range", "{}", method="OPTIONS")  # tests/access/access_test.py compares requests that have an Origin.
     g("kv/range", {"key": FOO}, "-H", "Content-Type: application/octet-stream", "-H", "Accept: text/plain")
     g("kv/range", {"key": FOO}, "-H", "Transfer-Encoding: chunked")
     g("kv/range", {"key": FOO}, "-H", "Grpc-Timeout: x")

@@ -28,9 +28,23 @@ def wait_for_leader(member):
     wait_for("a leader", lambda: int(json.loads(administer(member, "status", "--json").stdout)["leader"], 16))
 
 
-def launch(member, *flags):
+def launch(member, *words):
     with open(member.log, "ab") as log:
-        member.process = subprocess.Popen([QUORATE, "serve", *map(str, flags)], stdout=log, stderr=log)
+        member.process = subprocess.Popen([QUORATE, *map(str, words)], stdout=log, stderr=log)
+
+
+def launch_as_etcd(member):
+    client, peer = f"http://{member.etcd}", f"http://{member.peer}"
+    launch(member, "etcd", "--data-dir", member.data_dir, "--listen-client-urls", client, "--advertise-client-urls", client,
+           "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}", "--bcrypt-cost", "4")
+    wait_for_leader(member)
+
+
+def request_version_as(user, address):
+    """In `address`, "@" begins the name of an abstract socket."""
+    request = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1].replace('@', '\\0')); print('connected'); "
+               "s.sendall(b'GET /version HTTP/1.0\\r\\n\\r\\n'); print(s.recv(100))")
+    return subprocess.run(["/usr/bin/python3", "-c", request, address], user=user, cwd="/", capture_output=True, text=True, timeout=PATIENCE_SECONDS)
 
 
 def an_ensemble_without_etcd_ports_is_administered_through_its_sockets():
@@ -42,7 +56,7 @@ def an_ensemble_without_etcd_ports_is_administered_through_its_sockets():
             (member.data_dir / "myid").write_text(f"{number}\n")
             config = cluster.directory / f"{number}.cfg"
             config.write_text("\n".join([f"dataDir={member.data_dir}", "admin.enableServer=false", *lines]))
-            launch(member, "--zoo-cfg", config, "--quota-backend-bytes", "300000")
+            launch(member, "serve", "--zoo-cfg", config, "--quota-backend-bytes", "300000")
         first = cluster.members[0]
         wait_for_leader(first)
         wait_for("three started members", lambda: administer(first, "member", "list").stdout.count(" started ") == 3)
@@ -117,6 +131,22 @@ def the_socket_works_in_any_directory_and_is_replaced_after_a_kill():
             assert administer(member, "alarm", "list", check=False).returncode == 2
 
 
+def the_etcd_replacement_has_an_admin_socket_but_no_socket_file():
+    with Cluster(1, start=False) as cluster:
+        member = cluster.members[0]
+        launch_as_etcd(member)
+        administer(member, "user", "add", "root:secret")
+        administer(member, "auth", "enable")
+        assert "user name is empty" in quorate("alarm", "disarm", "--endpoints", member.etcd, check=False).stderr
+
+        member.kill()
+        assert "needs a member that is serving" in administer(member, "alarm", "disarm", check=False).stderr
+        launch_as_etcd(member)
+        administer(member, "alarm", "disarm")
+        administer(member, "snapshot", "save", cluster.directory / "saved.snap")
+        assert not [path for path in member.data_dir.rglob("*") if path.is_socket()], "RKE2 cannot copy a directory with a socket"
+
+
 def another_user_is_refused_even_if_the_files_are_open_to_all():
     if os.geteuid() != 0:
         raise Skipped("only root can act as another user")
@@ -125,20 +155,25 @@ def another_user_is_refused_even_if_the_files_are_open_to_all():
         socket = member.data_dir / "admin.sock"
         for path in (cluster.directory, member.data_dir):
             path.chmod(0o755)
-        request = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); print('connected'); "
-                   "s.sendall(b'GET /version HTTP/1.0\\r\\n\\r\\n'); print(s.recv(100))")
 
-        def connect(user):
-            return subprocess.run(["/usr/bin/python3", "-c", request, socket], user=user, cwd="/", capture_output=True, text=True,
-                                  timeout=PATIENCE_SECONDS)
-
-        assert "200 OK" in connect(0).stdout
-        assert "PermissionError" in connect(NOBODY).stderr
+        assert "200 OK" in request_version_as(0, socket).stdout
+        assert "PermissionError" in request_version_as(NOBODY, socket).stderr
         socket.chmod(0o666)
-        output = connect(NOBODY).stdout
+        output = request_version_as(NOBODY, socket).stdout
+        assert "connected" in output and "HTTP" not in output, output
+
+        # The socket of the etcd replacement has no file, and so no permissions.
+        member.kill()
+        member.data_dir = cluster.directory / "etcd"
+        launch_as_etcd(member)
+        directory = member.data_dir.stat()
+        abstract_socket = f"@quorate-admin-{directory.st_dev}-{directory.st_ino}"
+        assert "200 OK" in request_version_as(0, abstract_socket).stdout
+        output = request_version_as(NOBODY, abstract_socket).stdout
         assert "connected" in output and "HTTP" not in output, output
 
 
 if __name__ == "__main__":
     run([an_ensemble_without_etcd_ports_is_administered_through_its_sockets, the_owner_needs_no_credentials_in_any_space,
-         the_socket_works_in_any_directory_and_is_replaced_after_a_kill, another_user_is_refused_even_if_the_files_are_open_to_all])
+         the_socket_works_in_any_directory_and_is_replaced_after_a_kill, the_etcd_replacement_has_an_admin_socket_but_no_socket_file,
+         another_user_is_refused_even_if_the_files_are_open_to_all])

@@ -209,6 +209,13 @@ def a_spaces_ca_is_required_replaced_and_restored():
         for where in ({}, by_name):
             assert [cluster.put_as(identity, **where) for identity in (root, None, cluster.node_ca.issue("root"))] == [200, REFUSED, REFUSED]
         assert cluster.put_as(None, port="shared") == 200
+        assert cluster.put_as(None, port="shared", space="k8s") == 403
+        for member in cluster.members:
+            wait_for("Consul", lambda: cluster.request(root, "PUT", "/v1/kv/k", port="consul", at=member) == 200)
+            assert cluster.zookeeper_admits(root, at=member)
+            for stranger in (None, cluster.node_ca.issue("app")):
+                assert cluster.request(stranger, "PUT", "/v1/kv/k", port="consul", at=member) == REFUSED
+                assert not cluster.zookeeper_admits(stranger, at=member)
         asked = subprocess.run(["openssl", "s_client", "-connect", f"{first.host}:{cluster.port['etcd']}"], input="", capture_output=True, text=True,
                                timeout=PATIENCE_SECONDS).stdout
         assert "own-ca" in asked.partition("Acceptable client certificate CA names")[2], asked

@@ -442,10 +442,8 @@ def a_single_server_with_a_wildcard_grows_with_tls_users_and_a_space():
         space_port = free_ports(1)[0]
         first.edit([first]).start().put("/data")
         wait_for("a space", lambda: first.administer("space", "create", "tenant", "--listen-zookeeper", f":{space_port}"))
-        root = ["--endpoints", f"https://{first.etcd}", "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt",
-                "--key", tls / "clients/root.key"]
         for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
-            program(*words, *root)
+            first.administer(*words)
         first.edit(servers.members).start().await_log("have never joined")
         with raises(ConnectionRefusedError):
             socket.create_connection(("127.0.0.1", space_port))

@@ -186,7 +186,7 @@ def config_znode_follows_membership_changes():
         first, second, third = servers.members
         observer, another = servers.add_server("observer").start(), servers.add_server("observer").start()
         elsewhere = f"127.0.0.1:{free_ports(1)[0]}"
-        first.start("--listen-etcd", first.etcd, "--zookeeper", f"admin.serverPort={first.admin.split(':')[1]}")
+        first.start("--zookeeper", f"admin.serverPort={first.admin.split(':')[1]}")
         second.start()
         third.start("--listen-zookeeper", elsewhere).address = elsewhere
         observer.await_config(servers.members)
@@ -197,7 +197,7 @@ def config_znode_follows_membership_changes():
         same(first.call(zk.reconfig(None, "4")).error, Error.RECONFIG_DISABLED)
 
         def removed():
-            subprocess.run([cluster.QUORATE, "member", "remove", "n4", "--endpoints", first.etcd], capture_output=True, timeout=PATIENCE_SECONDS)
+            subprocess.run([cluster.QUORATE, "member", "remove", "n4", "--data-dir", first.data_dir], capture_output=True, timeout=PATIENCE_SECONDS)
             return observer.process.poll() is not None
         wait_for("the observer to be removed", removed)
         second.await_config([first, second, third, another])
