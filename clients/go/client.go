@@ -28,6 +28,9 @@ const defaultTimeout = 5 * time.Second
 type Config struct {
 	// Endpoints lists the members, as "host:2379" or "https://host:2379".
 	Endpoints []string
+	// Profile names a file from `quorate credentials create`. It supplies TLS, and Endpoints and Space unless they are
+	// set. Without it and without Endpoints, the variable QUORATE_PROFILE names the file.
+	Profile string
 	// Space selects a space. By default, the client uses the one that the endpoints serve.
 	Space string
 	// User and Password log the client in. Auth tokens are renewed automatically.
@@ -68,8 +71,12 @@ type Client struct {
 
 // New returns a client. The first request connects.
 func New(config Config) (*Client, error) {
+	config, err := withProfile(config)
+	if err != nil {
+		return nil, err
+	}
 	if len(config.Endpoints) == 0 {
-		return nil, newError(CodeInvalidArgument, "a client needs at least one endpoint")
+		return nil, newError(CodeInvalidArgument, "a client needs at least one endpoint, or a profile")
 	}
 	c := &Client{
 		space:    config.Space,

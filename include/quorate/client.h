@@ -53,6 +53,9 @@ struct ClientOptions {
   std::chrono::nanoseconds connect_timeout = std::chrono::seconds(2);
   // The space to use. If empty, the client uses the space that the endpoints serve.
   std::string space = {};
+  // A file from `quorate credentials create`. It supplies the TLS files, and the endpoints and the space unless they
+  // are given. If it and the endpoints are empty, the variable QUORATE_PROFILE names the file.
+  std::string profile = {};
 };
 
 inline constexpr std::chrono::nanoseconds kNoTimeout = std::chrono::nanoseconds::max();
@@ -167,7 +170,7 @@ class QUORATE_API Client {
   // `endpoints` lists members of one cluster, such as "host:port,https://host:port,unix:///path". The client connects
   // when it sends the first request. If the endpoints or options are invalid, every request fails with an error that
   // says why.
-  explicit Client(const std::string& endpoints, ClientOptions options = {});
+  explicit Client(const std::string& endpoints = {}, ClientOptions options = {});
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
   ~Client();  // Cancels open requests with kCancelled, and ends all watches.

@@ -70,6 +70,7 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
 net::ServerLimits AgentServerLimits(const AgentArguments& arguments) {
   net::ServerLimits limits;
   limits.http_filter = arguments.http_filter;
+  limits.browsers = arguments.browsers;
   limits.max_connections = std::min<std::size_t>(limits.max_connections, server::RaiseDescriptorLimit() / 3);
   limits.max_unfinished_message_bytes = frontend::consul::kJsonBytesMax;
   limits.http1_body_bytes = frontend::consul::kBodyBytesMax;

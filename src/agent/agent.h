@@ -12,7 +12,7 @@
 
 #include "env/posix/tls_context.h"
 #include "frontend/consul/options.h"
-#include "net/http/http_filter.h"
+#include "net/http/browser_policy.h"
 #include "node/process/ignored_setting.h"
 #include "toolkit/consul/definitions.h"
 #include "toolkit/consul/server_pool.h"
@@ -44,6 +44,7 @@ struct AgentArguments {
   std::string listen_https, listen_dns;  // Lists like `listen`. An empty list closes the port.
   env::TlsOptions https;
   net::HttpFilter http_filter;
+  net::BrowserPolicy browsers;
   std::function<Status(const std::string& path)> on_socket_file;  // If set, called after each socket file is bound.
   std::string dns;  // The DNS settings, in the syntax of `quorate serve --dns`.
   std::vector<std::string> recursors;

@@ -26,9 +26,11 @@ constexpr int kCacheRefreshesMax = 16;
 constexpr char kSelfPath[] = "/v1/agent/self", kAgentMetricsPath[] = "/v1/agent/metrics";
 constexpr char kMembersPath[] = "/v1/agent/members";
 constexpr std::string_view kTokenPath = "/v1/agent/token/", kJoinPath = "/v1/agent/join/";
+// The agent has applied the rules for browsers, so the servers must not take its request for a browser's.
 constexpr std::string_view kHopByHopHeaders[] = {
-    "connection", "content-length",    "expect",  "host",          "keep-alive",
-    "te",         "transfer-encoding", "upgrade", "x-quorate-node"};
+    "connection", "content-length", "expect",         "host", "keep-alive",
+    "origin",     "sec-fetch-mode", "sec-fetch-site", "te",   "transfer-encoding",
+    "upgrade",    "x-quorate-node"};
 // Each path is followed by a check id. An empty status is in the body.
 constexpr std::pair<std::string_view, std::string_view> kCheckUpdatePaths[] = {
     {"/v1/agent/check/pass/", coord::consul::kPassing},

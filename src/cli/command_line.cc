@@ -6,6 +6,9 @@
 #include <string_view>
 #include <utility>
 
+#include "cli/common/node_profile.h"
+#include "client/profile.h"
+
 namespace quorate::cli {
 namespace {
 
@@ -51,13 +54,54 @@ std::string ValueOfVariable(const CLI::App& command, const CLI::Option& option) 
   return value;
 }
 
+bool HasValue(const CLI::App& command, const char* flag) {
+  return TypedValue(command, flag) != nullptr;
+}
+
+// Gives the profile's values to the flags that have none yet.
+void ApplyProfile(CLI::App& command, const std::string& path, bool sets_endpoints) {
+  const Result<client::Profile> profile = client::ReadProfile(path);
+  if (!profile.ok()) throw CLI::ValidationError(profile.status().message());
+
+  const auto fill = [&command](const char* flag, const std::string& value) {
+    CLI::Option* option = command.get_option_no_throw(flag);
+    if (option != nullptr && option->count() == 0 && !value.empty()) option->add_result(value);
+  };
+  if (sets_endpoints) fill("--endpoints", profile->endpoints);
+  if (!HasValue(command, "--all-spaces")) fill("--space", profile->space);
+  fill("--cacert", path);
+  if (HasValue(command, "--cert") || HasValue(command, "--key")) return;
+  fill("--cert", path);
+  fill("--key", path);
+}
+
+// A profile that is not typed gives way to the variables of single flags. The node's own profile is the last resort.
+// The doctor finds the local node by itself, even if that is down.
+void ApplyUntypedProfile(CLI::App& command) {
+  if (command.get_option_no_throw("--profile") == nullptr || HasValue(command, "--data-dir")) return;
+  const bool is_doctor = command.get_name() == "doctor";
+  if (const std::string* named = TypedValue(command, "--profile")) {
+    ApplyProfile(command, *named, !is_doctor || !HasValue(command, "--config"));
+    return;
+  }
+
+  const bool lacks_endpoints =
+      command.get_option_no_throw("--endpoints") != nullptr && !HasValue(command, "--endpoints");
+  const std::string own = lacks_endpoints ? FindNodeProfile() : "";
+  if (!own.empty()) ApplyProfile(command, own, !is_doctor || !own.starts_with(kPackagedNodeDirectory));
+}
+
 void ApplyVariables(CLI::App& command) {
+  if (const std::string* profile = TypedValue(command, "--profile"))
+    ApplyProfile(command, *profile, !HasValue(command, "--data-dir"));
+
   std::vector<std::pair<CLI::Option*, std::string>> values;
   for (CLI::Option* option : command.get_options()) {
     std::string value = option->get_envname().empty() ? "" : ValueOfVariable(command, *option);
     if (!value.empty()) values.emplace_back(option, std::move(value));
   }
   for (auto& [option, value] : values) option->add_result(std::move(value));
+  ApplyUntypedProfile(command);
 
   for (CLI::App* typed : command.get_subcommands()) ApplyVariables(*typed);
 }

@@ -29,6 +29,8 @@ void AddListAliases(CLI::App& app) {
 }  // namespace
 
 void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) {
+  AddInit(app, action);
+  AddJoin(app, action);
   AddServe(app, action);
   AddLocal(app, action);
   AddDemo(app, action);
@@ -69,6 +71,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddMirror(app, action);
   AddDtx(app, action);
   zookeeper::AddZnode(app, action);
+  AddCredentials(app, action);
   AddAuth(app, action);
   AddUser(app, action);
   AddRole(app, action);

@@ -28,7 +28,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--verify-wait --fault-at --ttl --wait --hold --backup-age --every --replace-after --sync-interval "
      "--grace --keep-deleted "
      "--program-timeout --max-staleness --once-per --period-offset TTL "},
-    {FlagKind::kSize, " --key-bytes --value-bytes --quota --bytes --jute-maxbuffer "},
+    {FlagKind::kSize, " --max-size --key-bytes --value-bytes --quota --bytes --jute-maxbuffer "},
     {FlagKind::kList,
      " --endpoints --to --across --peer --pids --ignore --servers --voters --on --listen-https --leader-zones SERVERS "
      "ENDPOINT "
@@ -51,11 +51,13 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--of --as --out --role --trust TICKET SCENARIO USER ADDRESS --caller --address SPACE LEVEL "
      "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "
-     "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER --first-key --end-key --history-id "}};
+     "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER --first-key --end-key --history-id "
+     "--profile --backup --recovery-file JOIN_TOKEN "}};
 
 // An empty value, as from an unset variable, would select other or more things than the script's author meant.
 constexpr std::string_view kNeverEmpty =
-    " --space --from-space --dest-space --prefix --dest-prefix --exclude --first-key --end-key SPACE MEMBER ";
+    " --space --from-space --dest-space --prefix --dest-prefix --exclude --first-key --end-key --profile "
+    "--backup SPACE MEMBER ";
 
 // get_name() would return an empty name for an option that is hidden from --help.
 bool IsAmong(const CLI::Option& option, std::string_view names) {

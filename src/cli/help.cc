@@ -24,18 +24,19 @@ struct CommandGroup {
 };
 // Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
-    {"Servers", " serve local demo agent kubernetes zookeeper upgrade recover standby "},
+    {"Servers", " init join serve local demo agent kubernetes zookeeper upgrade recover standby "},
     {"Keys", " get put del txn watch compact kv dtx znode config "},
     {"Coordination", " locks lock elect lease "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Clients", " top limit disconnect log-level "},
     {"Data", " history undo snapshot import export make-mirror "},
-    {"Security", " auth user role tls "},
+    {"Security", " credentials auth user role tls "},
     {"Measure and test", " check bench sim "},
 };
 
 // The commands that a new user needs. --help-all lists all of them.
 constexpr std::pair<const char*, const char*> kCommonCommands[] = {
+    {"init, join", "Set up a secure cluster."},
     {"serve", "Run one node."},
     {"put, get, del", "Write, read and delete keys."},
     {"watch", "Print changes as they happen."},
@@ -47,7 +48,7 @@ constexpr std::pair<const char*, const char*> kCommonCommands[] = {
     {"history, undo", "Find a wrong change, and take it back."},
     {"snapshot", "Back up and restore."},
     {"member, space", "Manage members and independent keyspaces."},
-    {"tls, auth, user", "Secure the cluster."},
+    {"credentials", "Let an application in, or revoke its access."},
 };
 
 // Wraps `text` at kHelpWidth. The first line starts at `column`, and later lines are indented by `indent`.

@@ -113,7 +113,8 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
   const auto* token = std::get_if<TokenCredential>(&credential);
   const bool token_not_applied =
       token != nullptr && token->index > machine().applied();  // The token was issued very recently.
-  const bool strict = right == Privilege::kStrictUser || right == Privilege::kStrictAdmin;
+  const bool strict =
+      right == Privilege::kStrictUser || right == Privilege::kStrictAdmin || right == Privilege::kBackup;
   if (strict && !machine().auth().enabled()) {
     const Status refusal(
         StatusCode::kPermissionDenied,
@@ -127,7 +128,8 @@ MachineBackend::AuthDecision MachineBackend::Authorize(const Credential& credent
     return {{Status(), identity.ok() ? identity->principal : ""}, may_decide};
   if (!identity.ok()) return {{identity.status()}, may_decide};
   const Access& access = machine().access();
-  const bool any_user = right == Privilege::kUser || right == Privilege::kStrictUser;
+  const bool takes_backups = right == Privilege::kBackup && machine().auth().HasRole(identity->principal, kBackupRole);
+  const bool any_user = right == Privilege::kUser || right == Privilege::kStrictUser || takes_backups;
   const Status permission = any_user ? access.CheckUser(*identity) : access.CheckAdmin(*identity);
   return {{permission, identity->principal}, permission.ok() && may_decide};
 }

@@ -6,6 +6,7 @@
 #include "backup/restore/restore.h"
 #include "base/log.h"
 #include "pod/new_cluster.h"
+#include "server/ports/access_monitor.h"
 #include "server/ports/startup_probe_server.h"
 #include "toolkit/json.h"
 
@@ -46,6 +47,7 @@ Status CreateCluster(Pod& pod, const ClusterRecord& record) {
   // Reuse an existing next/, because an earlier update that got no response may still add it to the record.
   ASSIGN_OR_RETURN(MemberIdentity next, pod.volume.ReadIdentity(Volume::kNext));
   if (!next.cluster) {
+    RETURN_IF_ERROR(server::CheckMayFound(pod.config));
     server::ServeConfig config = pod.config;
     config.cluster = next.cluster = ClusterId(NewRandomId());
     config.self = next.member = ReplicaId(NewRandomId());

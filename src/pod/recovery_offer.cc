@@ -106,7 +106,7 @@ std::vector<std::string> DescribeBetterReplicas(const RecoveryOffers& offers, in
     lines.push_back(absl::StrCat("space ", own.name, own.last_index ? " is more complete on " : " is only on ",
                                  names.Name(pod), ". To restore it from there, run: kubectl exec ", names.Name(pod),
                                  " -- quorate space restore ", own.name, own.last_index ? " --replace" : "",
-                                 " --from-data-dir ", old_folder, " --scratch ", volume));
+                                 " --from-data-dir ", old_folder, " --scratch ", volume, " --data-dir ", volume));
   }
   return lines;
 }

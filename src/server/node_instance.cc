@@ -201,6 +201,7 @@ class NodeInstanceImpl final : public NodeInstance {
     ASSIGN_OR_RETURN(directory_, DataDirectory::BeginOpen(*disk_, &config_));
 
     const bool needs_identity = directory_->NeedsIdentity(config_);
+    if (!needs_identity && directory_->IsEmpty()) RETURN_IF_ERROR(CheckMayFound(config_));
     if (!needs_identity) RETURN_IF_ERROR(FinishOpeningDirectory());
     Perform(lifecycle_.OnDirectoryOpened({.needs_identity = needs_identity,
                                           .is_marked_rolled_back = disk_->Exists(kRolledBackMarker),
@@ -211,6 +212,7 @@ class NodeInstanceImpl final : public NodeInstance {
   Status Join() {
     SetStartupStatus("asks the cluster to be let in");
     RETURN_IF_ERROR(config_.zookeeper ? zookeeper::FoundOrJoinEnsemble(&config_) : AskToJoin(&config_));
+    if (!config_.join) RETURN_IF_ERROR(CheckMayFound(config_));
     // The mark was about the data that an operator has deleted, and must not hold back the new member.
     if (disk_->Exists(kRolledBackMarker)) RETURN_IF_ERROR(disk_->Remove(kRolledBackMarker));
     RETURN_IF_ERROR(FinishOpeningDirectory());
@@ -273,7 +275,7 @@ class NodeInstanceImpl final : public NodeInstance {
 
   void StopGroups() {
     if (!timeout_extender_) timeout_extender_.emplace(manager_);  // A signal may turn a restart into a stop.
-    serving_.StopDrivers();
+    serving_.StopChildProcesses();
     const std::uint64_t patience_ns = 2 * config_.election_ns;  // as long as an election may take
     flush_deadline_ns_ = clock_.MonotonicNs() + 2 * patience_ns;
     spaces_->manager().replicas().Stop(patience_ns, [this, patience_ns] {

@@ -68,7 +68,8 @@ std::string EtcdctlWords(const Status& status) {
 }
 
 void UseAdminSocket(const std::string& data_dir, ConnectionArguments* arguments) {
-  const auto socket = std::make_shared<server::AdminSocketPath>(server::zookeeper::MemberDirectoryOf(data_dir));
+  const auto socket = std::make_shared<server::AdminSocketPath>(server::zookeeper::MemberDirectoryOf(data_dir),
+                                                                server::AdminSocketPath::Kind::kListening);
   arguments->admin_socket = socket;
   arguments->endpoints = socket->url();
   for (std::string* unused : {&arguments->cacert, &arguments->cert, &arguments->key, &arguments->user}) unused->clear();
@@ -120,6 +121,7 @@ Result<client::ClientOptions> OptionsOf(const ConnectionArguments& arguments) {
   if (const std::optional<double> seconds = arguments.max_staleness_seconds)
     options.metadata.emplace_back("quorate-max-staleness", std::to_string(*seconds) + "s");
   if (!arguments.reason.empty()) options.metadata.emplace_back("quorate-reason", arguments.reason);
+  if (!arguments.backup_secret.empty()) options.metadata.emplace_back("quorate-backup-secret", arguments.backup_secret);
   options.patient = arguments.patient;
   options.limit_wait_ns = as_etcdctl ? 0 : kLimitWaitNs;  // Scripts for etcdctl expect its error.
   options.on_limit_wait = [] {

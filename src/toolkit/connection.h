@@ -37,6 +37,7 @@ struct ConnectionArguments {
   std::string user;                // NAME or NAME:PASSWORD
   std::string password;
   std::string space;
+  std::string backup_secret;                    // From --backup-secret-file.
   FenceArguments fence;                         // of the commands that write
   std::string reason;                           // Makes the journal record the writes, with this text.
   std::optional<double> max_staleness_seconds;  // Bounds the age of serializable reads.

@@ -71,9 +71,10 @@ final class Driver {
   private Connection stock;
 
   private Driver() throws Exception {
-    QuorateClient.Builder builder = QuorateClient.builder(setting("ENDPOINTS"))
-        .space(setting("SPACE")).login(setting("USER"), setting("PASSWORD"))
-        .timeout(TIMEOUT);
+    QuorateClient.Builder builder = setting("ENDPOINTS").isEmpty()
+        ? QuorateClient.fromProfile()
+        : QuorateClient.builder(setting("ENDPOINTS")).space(setting("SPACE"));
+    builder.login(setting("USER"), setting("PASSWORD")).timeout(TIMEOUT);
     if (file("PASSWORD_FILE") != null) {
       builder.login(() -> new Credentials(setting("USER"), Files.readString(file("PASSWORD_FILE"))));
     }

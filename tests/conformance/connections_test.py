@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """Tests how the libraries choose connections and share sessions. It takes the arguments of conformance_test.py."""
+import codecs
 import contextlib
 import itertools
 import json
+import os
 import signal
+import unittest.mock
 import urllib.request
 
 from drivers import Refused
 from harness.cluster import PATIENCE_SECONDS, run, wait_for
+from harness.secure_cluster import SecureCluster
 from harness.spaces import SpacesCluster, b64
 from scenarios import HOUR, for_each_library, gateway_scenario, without_databases
 
@@ -179,8 +183,31 @@ def a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_late
     assert client("holds", name + "other") == "1"
 
 
+def a_profile_is_all_that_a_program_needs():
+    def connect(library):
+        client = library.start()
+        key = "shop/" + library.name
+        client("lock", key, "exclusive", HOUR, -1)
+        client("put", key, "1", key)
+        assert cluster.run("get", key, "--print-value-only", "--space", "eu").stdout == "1\n"
+        assert client.error("put", "other", "1", "-") == "denied"
+        if library.language != "cpp":
+            client("mutex", key + "/count", 2, 2)
+            client("join", key + "/members/", "a", "here", HOUR)
+            wait_for("the registration", lambda: client("members") == "a=here")
+
+    with SecureCluster(1) as cluster:
+        cluster.run("space", "create", "eu", "--copies", "1")
+        profile = cluster.create_profile("shop", "--prefix", "shop/", "--space", "eu")
+        profile.write_bytes(codecs.BOM_UTF8 + profile.read_bytes().replace(b"\n", b"\r\n"))  # Notepad saves it like this.
+        cluster.endpoints = ""  # The drivers get no address.
+        with unittest.mock.patch.dict(os.environ, QUORATE_PROFILE=str(profile)):
+            for_each_library(connect, cluster)
+
+
 if __name__ == "__main__":
-    run([the_gateway_sends_heartbeats_before_a_late_answer_or_error, a_new_client_skips_a_member_without_a_leader, threads_share_one_login,
+    run([a_profile_is_all_that_a_program_needs,
+         the_gateway_sends_heartbeats_before_a_late_answer_or_error, a_new_client_skips_a_member_without_a_leader, threads_share_one_login,
          many_locks_share_a_session_and_end_separately, an_unconfirmed_release_is_repeated_until_it_is_confirmed,
          a_cancelled_request_returns_while_its_member_is_silent_and_is_withdrawn_later, a_member_without_a_replica_serves_a_new_client,
          a_proxy_may_allow_only_one_request_per_connection, one_timeout_discards_all_connections_to_a_silent_member],

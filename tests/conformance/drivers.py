@@ -3,6 +3,7 @@
 A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS, which also limits
 `sell`. With _PASSWORD_FILE, it reads the password at each login. _END_ON_REFUSAL and _RECOVERS_ITSELF set those options, and _XA
 selects Java's XA participant. `sell` takes the role _ROLE in PostgreSQL, and calls MariaDB _STOCK_NAME instead of stock.
+Without endpoints, it leaves the connection to the library's profile.
 It runs one command at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a
 lock changes. LOCK names a lock whose token the command presents, and "-" is an absent value.
 

@@ -18,6 +18,7 @@ from harness.crashes import expect_exit
 from harness.formats import spaces, znodes
 from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_META, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call,
                                         case, feature_level, newest_level, read_state, rows, text)
+from harness.secure_cluster import SecureCluster, quorate
 from harness.sites import consul
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -253,6 +254,19 @@ def rate_limits_are_restored_and_enforced():
         wait_for("a refusal", lambda: "too many requests" in cluster.etcdctl("put", "k", "v" * 100, check=False).stderr)
 
 
+def a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together():
+    with SecureCluster(0) as cluster:
+        node, profile = cluster.add_machine(), cluster.directory / "shop.profile"
+        subprocess.run(["tar", "-C", cluster.directory, "-xJf", HERE / "credentials-1.tar.xz"], check=True)
+        node.init("--backup", cluster.directory / "backup.snap")
+        node.start().wait_serving()
+
+        assert [(credential["kind"], credential["name"]) for credential in cluster.credentials() if credential["kind"].endswith("client")] == [
+            ("client", "shop"), ("zookeeper-client", "zk")]
+        assert quorate("get", "shop/a", "--endpoints", node.etcd, profile=profile).stdout == "shop/a\n1\n"
+        assert json.loads(node.run("space", "describe", "eu", "--json").stdout)["settings"]["closed"] is True
+
+
 def consul_writes_with_acl_conditions_are_replayed():
     """The directory has no keyspace. If this build computed a condition differently, it would skip an acknowledged write."""
     with Cluster(1, protocol="raft", start=False) as cluster:
@@ -342,6 +356,7 @@ if __name__ == "__main__":
          znodes_of_an_earlier_build_are_served_and_restored_from_both_kinds_of_snapshot, spaces_of_an_earlier_build_are_opened_and_restored,
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
+         a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together,
          both_versions_of_the_consul_snapshot_file_are_restored,
          a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)

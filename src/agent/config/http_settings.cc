@@ -26,6 +26,8 @@ void ReadHttpFilter(MergedSettings& settings, AgentArguments* agent) {
   for (const auto& [name, value] : added) {
     if (name.empty() || !frontend::consul::IsPlainName(name) || value.find_first_of("\r\n") != std::string::npos)
       settings.Fail("http_config.response_headers", "has an invalid header \"" + name + "\"");
+    // This header is how Consul's operators admit other origins.
+    if (net::LowerCase(name) == "access-control-allow-origin") agent->browsers.origins.insert(value);
   }
   if (blocked.empty() && added.empty()) return;
   const net::HttpHeaderEdit add_headers = [added](net::HttpHeaders* headers) {

@@ -4,8 +4,8 @@
 
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "node/credentials/certificate_authority.h"
 #include "node/directory/sealed_file.h"
-#include "toolkit/certificate_authority.h"
 
 namespace quorate::cli::consul {
 namespace {
@@ -56,8 +56,8 @@ Result<AgentSecurity> SetUpAgentSecurity(const ConsulConfig& config, env::Disk& 
     RETURN_IF_ERROR(CheckCertificateSettings(config));
     UseCertificates(config, &security);
   } else if (!config.encrypt_key.empty()) {
-    const cli::tls::KeyPairPem pem =
-        cli::tls::CertificateAuthority::Derive("the encrypt key and datacenter", DeriveSecret(config, "certificate"))
+    const server::KeyPairPem pem =
+        server::CertificateAuthority::Derive("the encrypt key and datacenter", DeriveSecret(config, "certificate"))
             .pem();
     const std::string content = pem.certificate + pem.key;
     // The same key always gives the same content, so a restart needs no disk space.

@@ -291,6 +291,9 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   const Result<SourceSpaceTable> former = ReadSpaceTable(old);
   if (!former.ok()) return former.status();
   report->spaces_left_out = former->missing_spaces;
+  for (const coord::ListedKey& key : former->policy.listed_keys) {
+    if (key.kind <= coord::ListedKey::Kind::kZooKeeperClient) report->listed_clients.push_back(key.name);
+  }
   const std::vector<coord::Space> spaces = PlaceRestoredSpaces(old, former->policy, config);
 
   env::AsioExecutor executor;

@@ -6,6 +6,9 @@
 namespace quorate::cli {
 
 void AddServe(CLI::App& app, Action* action);
+void AddInit(CLI::App& app, Action* action);
+void AddJoin(CLI::App& app, Action* action);
+void AddCredentials(CLI::App& app, Action* action);
 void AddEndpoint(CLI::App& app, Action* action);
 void AddCompact(CLI::App& app, Action* action);
 void AddDefrag(CLI::App& app, Action* action);

@@ -19,6 +19,7 @@
 #include "coord/errors.h"
 #include "coord/space/types.h"
 #include "monitor/health/health_report.h"
+#include "quorate/credentials.pb.h"
 #include "quorate/spaces.pb.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/connection.h"
@@ -164,12 +165,31 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
          " --initial-cluster " + QuoteForShell(others) + " --data-dir DIR";
 }
 
-int PrintAdded(const MemberArguments& arguments, const etcdserverpb::MemberAddResponse& response, const char* done) {
-  const std::string serve = ServeCommand(response, arguments.name) +
-                            (arguments.role == "tie-breaker" ? "" : " --listen-etcd HOST:PORT") +
-                            (arguments.zone.empty() ? "" : " --zone " + QuoteForShell(arguments.zone)) +
-                            (arguments.role.empty() ? "" : " --role " + QuoteForShell(arguments.role)) +
-                            (ClusterRequiresAuth(arguments) ? " --require-auth --tls-dir FOLDER" : "");
+bool ListsKeys(client::EtcdClient& client) {
+  v1::CredentialList list;
+  const auto effect = client::EtcdClient::Effect::kRead;
+  return client.Invoke("/quorate.v1.Credentials/List", v1::ListCredentialsRequest(), &list, effect).ok();
+}
+
+// In a cluster that `quorate init` has made, only `quorate join` gives the new node a key.
+std::string NewMemberCommand(client::EtcdClient& client, const MemberArguments& arguments,
+                             const etcdserverpb::MemberAddResponse& response) {
+  const Result<env::HostPort> peer =
+      server::ParseAddress(response.member().peerurls().empty() ? "" : response.member().peerurls(0));
+  if (peer.ok() && ListsKeys(client)) {
+    const env::HostPort address{peer->host, static_cast<std::uint16_t>(peer->port - 1)};
+    return "quorate join TOKEN --name " + QuoteForShell(arguments.name) + " --address " +
+           QuoteForShell(address.ToString()) + "  # quorate credentials token prints the TOKEN";
+  }
+  return ServeCommand(response, arguments.name) + (arguments.role == "tie-breaker" ? "" : " --listen-etcd HOST:PORT") +
+         (arguments.zone.empty() ? "" : " --zone " + QuoteForShell(arguments.zone)) +
+         (arguments.role.empty() ? "" : " --role " + QuoteForShell(arguments.role)) +
+         (ClusterRequiresAuth(arguments) ? " --require-auth --tls-dir FOLDER" : "");
+}
+
+int PrintAdded(client::EtcdClient& client, const MemberArguments& arguments,
+               const etcdserverpb::MemberAddResponse& response, const char* done) {
+  const std::string serve = NewMemberCommand(client, arguments, response);
   if (arguments.json) {
     JsonObject line;
     line.AddHex("id", response.member().id()).Add("name", arguments.name);
@@ -280,7 +300,7 @@ int Add(const MemberArguments& arguments) {
   const bool refused = !response.ok() && response.status().code() == StatusCode::kFailedPrecondition;
   if (refused && !arguments.role.empty()) ForgetRole(**client, arguments.name);
   if (!response.ok()) return FailMember("member add", response.status());
-  return PrintMessage(*response, arguments) ? kExitGood : PrintAdded(arguments, *response, "added to");
+  return PrintMessage(*response, arguments) ? kExitGood : PrintAdded(**client, arguments, *response, "added to");
 }
 
 int Replace(const MemberArguments& given) {
@@ -295,7 +315,7 @@ int Replace(const MemberArguments& given) {
   AddPeerUrls(arguments.peer, request.mutable_peer_urls());
   const Result<etcdserverpb::MemberAddResponse> response = (*client)->MemberReplace(request);
   if (!response.ok()) return FailMember("member replace", response.status());
-  return PrintAdded(arguments, *response, ("takes the place of " + Hex(*old) + " in").c_str());
+  return PrintAdded(**client, arguments, *response, ("takes the place of " + Hex(*old) + " in").c_str());
 }
 
 int Remove(const MemberArguments& arguments) {

@@ -127,9 +127,8 @@ void AddServe(CLI::App& app, Action* action) {
   serve->set_help_all_flag("--help-all", "describe every flag in full")->group("Settings");
   serve->footer(
       "Flags override environment variables (--data-dir is QUORATE_DATA_DIR), which\n"
-      "override the config file. For a three-node cluster, run on each machine:\n"
-      "  quorate serve --name n1 --listen-etcd 10.0.0.1:2379 \\\n"
-      "    --initial-cluster n1=10.0.0.1:2380,n2=10.0.0.2:2380,n3=10.0.0.3:2380");
+      "override the config file. To set up a cluster of several machines, run\n"
+      "`quorate init` on the first one. It writes the config file.");
   serve->callback([&app, arguments, action] { *action = [&app, arguments] { return Serve(app, *arguments); }; });
 }
 

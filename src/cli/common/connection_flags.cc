@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
+#include "client/profile.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/pem_file.h"
 
@@ -65,6 +66,12 @@ void UseTlsVariables(CLI::App& command) {
   command.get_option("--cacert")->envname("QUORATE_CACERT");
   command.get_option("--cert")->envname("QUORATE_CERT");
   command.get_option("--key")->envname("QUORATE_KEY");
+
+  // ParseCommandLine turns the profile into the values of the other flags.
+  command.add_option("--profile", "file from `quorate credentials create` with the endpoints, space and credentials")
+      ->type_name("FILE")
+      ->expected(1)
+      ->envname(client::kProfileVariable);
 }
 
 void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments) {

@@ -17,7 +17,7 @@ std::string Variable(const std::string& name);
 // Registers the flags for TLS and for a user: --cacert and so on, --dest-cacert when `of` is "dest-". If `of` is
 // empty, the flags for TLS also read their QUORATE_* variables.
 void AddSecurityOptions(CLI::App& command, const std::string& of, ConnectionArguments* arguments);
-// Makes the command's --cacert, --cert and --key read their environment variables.
+// Makes the command's --cacert, --cert and --key read their environment variables, and registers --profile.
 void UseTlsVariables(CLI::App& command);
 // Registers --space, or --dest-space when `of` is "dest-".
 void AddSpaceOption(CLI::App& command, const std::string& of, ConnectionArguments* arguments);

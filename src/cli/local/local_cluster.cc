@@ -118,7 +118,7 @@ Status LocalCluster::PlanNodes() {
   }
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     LocalNode& node = nodes_[i];
-    node.command = {SelfPath(), "serve"};
+    node.command = {SelfPath(), "serve", "--insecure"};
     const auto add_flag = [&node](const char* flag, const std::string& value) {
       if (!value.empty()) node.command.insert(node.command.end(), {flag, value});
     };

@@ -4,10 +4,12 @@
 
 #include <boost/asio/post.hpp>
 #include <csignal>
+#include <cstdlib>
 #include <future>
 #include <utility>
 
 #include "client/endpoint.h"
+#include "client/profile.h"
 #include "env/posix/tls_context.h"
 
 namespace quorate {
@@ -29,6 +31,19 @@ Result<std::vector<client::Endpoint>> ResolveEndpoints(const std::string& endpoi
   options.http = true;
   ASSIGN_OR_RETURN(const std::shared_ptr<env::TlsContext> context, env::TlsContext::Open(std::move(options)));
   return client::ParseEndpoints(endpoints, context);
+}
+
+// Fills in the space and the TLS files of `options`, if a profile applies.
+Result<std::vector<client::Endpoint>> ResolveCluster(std::string endpoints, ClientOptions* options) {
+  const char* const variable = endpoints.empty() ? std::getenv(client::kProfileVariable) : nullptr;
+  const std::string path = options->profile.empty() && variable != nullptr ? variable : options->profile;
+  if (!path.empty()) {
+    ASSIGN_OR_RETURN(const client::Profile profile, client::ReadProfile(path));
+    if (endpoints.empty()) endpoints = profile.endpoints;
+    if (options->space.empty()) options->space = profile.space;
+    options->tls = {.on = true, .ca_file = path, .certificate_file = path, .key_file = path};
+  }
+  return client::InSpace(options->space, ResolveEndpoints(endpoints, options->tls));
 }
 
 }  // namespace
@@ -92,8 +107,7 @@ std::uint64_t Client::Core::Operation::remaining_ns() const {
 
 Client::Core::Core(const std::string& endpoints, ClientOptions options)
     : options_(std::move(options)), pid_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
-  Result<std::vector<client::Endpoint>> cluster =
-      client::InSpace(options_.space, ResolveEndpoints(endpoints, options_.tls));
+  Result<std::vector<client::Endpoint>> cluster = ResolveCluster(endpoints, &options_);
   if (!cluster.ok()) config_error_ = AsError(cluster.status());
   cluster_ = std::make_unique<client::ClusterConnection>(
       reactor_, cluster.ok() ? std::move(cluster).value() : std::vector<client::Endpoint>(), options_);

@@ -115,7 +115,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
   void DrainInbox();
   Error UnusableError() const;  // Explains why no operation can start.
 
-  const ClientOptions options_;
+  ClientOptions options_;              // Only the constructor changes it.
   std::optional<Error> config_error_;  // Set if the endpoints or options are invalid.
   const int pid_;                      // Detects a forked child, which has no client thread.
   boost::asio::io_context context_{1};

@@ -26,6 +26,9 @@ struct InvalidToken {};  // A malformed or expired token.
 // An Identity is either anonymous or, like that of a signed token, valid only at its own auth revision.
 using Credential = std::variant<Identity, UserCredential, TokenCredential, InvalidToken>;
 
+// A role of `default` with this name may take backups.
+inline constexpr char kBackupRole[] = "quorate-backup";
+
 enum class Privilege : std::uint8_t {
   kNone,   // Any caller, once this replica has applied the entry that issued the caller's token.
   kUser,   // Any valid user. The command or the read checks key permissions separately.
@@ -34,6 +37,7 @@ enum class Privilege : std::uint8_t {
   kStrictUser,
   kStrictAdmin,
   kNameOnly,  // Admits anyone at once. It serves to learn the name of the user.
+  kBackup,    // Like kStrictAdmin, and also admits the role kBackupRole. Never sent to another node.
 };
 
 }  // namespace quorate::coord

@@ -27,6 +27,10 @@ inline constexpr auto kFields<RateLimit> =
     std::tuple(&RateLimit::space, &RateLimit::caller, &RateLimit::host, &RateLimit::requests_per_second,
                &RateLimit::bytes_per_second, &RateLimit::report_only);
 template <>
+inline constexpr auto kFields<ListedKey> =
+    std::tuple(&ListedKey::kind, &ListedKey::name, &ListedKey::fingerprint, &ListedKey::peer_url,
+               &ListedKey::created_ms, &ListedKey::expires_ms);
+template <>
 inline constexpr auto kFields<PlacementPolicy> =
     std::tuple(&PlacementPolicy::version, &PlacementPolicy::replace_after_ms, &PlacementPolicy::moves_at_once,
                &PlacementPolicy::zones, &PlacementPolicy::draining);
@@ -74,14 +78,29 @@ bool UsesSites(const PlacementPolicy& policy) {
 std::optional<Space> DecodeExtendedSpace(std::string_view row) {
   Space space;
   const SpaceOverrides& overrides = space.overrides;
-  const bool decoded =
-      row.starts_with(kSitesRowVersion)
-          ? DecodeExtendedRow(row, &space, &space.overrides, &space.leader_zones, &space.readers) && UsesSites(space)
-          : DecodeExtendedRow(row, &space, &space.overrides) && overrides != SpaceOverrides();
+  space.needs_credentials = row.starts_with(kAccessRowVersion);
+  const bool decoded = space.needs_credentials || row.starts_with(kSitesRowVersion)
+                           ? DecodeExtendedRow(row, &space, &space.overrides, &space.leader_zones, &space.readers) &&
+                                 (space.needs_credentials || UsesSites(space))
+                           : DecodeExtendedRow(row, &space, &space.overrides) && overrides != SpaceOverrides();
   const bool has_retention = overrides.compaction >= SpaceOverrides::Compaction::kPeriodic;
   const bool valid = decoded && overrides.compaction <= SpaceOverrides::Compaction::kRevision &&
                      has_retention == (overrides.compaction_retention != 0);
   return valid ? std::optional(std::move(space)) : std::nullopt;
+}
+
+bool DecodeExtendedPolicy(std::string_view row, PlacementPolicy* policy) {
+  if (row.starts_with(kSitesRowVersion))
+    return DecodeExtendedRow(row, policy, &policy->roles, &policy->leader_zones) && UsesSites(*policy);
+  if (row.starts_with(kRateLimitsRowVersion)) {
+    return DecodeExtendedRow(row, policy, &policy->roles, &policy->leader_zones, &policy->rate_limits) &&
+           !policy->rate_limits.empty();
+  }
+
+  const auto is_known = [](const ListedKey& key) { return key.kind <= ListedKey::Kind::kJoinToken; };
+  return DecodeExtendedRow(row, policy, &policy->roles, &policy->leader_zones, &policy->rate_limits,
+                           &policy->listed_keys) &&
+         !policy->listed_keys.empty() && std::ranges::all_of(policy->listed_keys, is_known);
 }
 
 }  // namespace
@@ -91,19 +110,26 @@ std::string SpaceRowKey(GroupId group) {
 }
 
 std::uint32_t FeatureLevelOfRow(std::string_view row) {
+  if (row.starts_with(kAccessRowVersion)) return kAccessLevel;
   if (row.starts_with(kRateLimitsRowVersion)) return kRateLimitsLevel;
   if (row.starts_with(kSitesRowVersion)) return kSitesLevel;
   return row.starts_with(kOverridesRowVersion) ? kSpaceOverridesLevel : 0;
 }
 
 std::string EncodeRow(const Space& space) {
-  if (UsesSites(space))
-    return EncodeExtendedRow(kSitesRowVersion, space, space.overrides, space.leader_zones, space.readers);
+  if (space.needs_credentials || UsesSites(space)) {
+    const char version = space.needs_credentials ? kAccessRowVersion : kSitesRowVersion;
+    return EncodeExtendedRow(version, space, space.overrides, space.leader_zones, space.readers);
+  }
   if (space.overrides == SpaceOverrides()) return EncodeFieldsRow(space);
   return EncodeExtendedRow(kOverridesRowVersion, space, space.overrides);
 }
 
 std::string EncodeRow(const PlacementPolicy& policy) {
+  if (!policy.listed_keys.empty()) {
+    return EncodeExtendedRow(kAccessRowVersion, policy, policy.roles, policy.leader_zones, policy.rate_limits,
+                             policy.listed_keys);
+  }
   if (!policy.rate_limits.empty())
     return EncodeExtendedRow(kRateLimitsRowVersion, policy, policy.roles, policy.leader_zones, policy.rate_limits);
   if (!UsesSites(policy)) return EncodeFieldsRow(policy);
@@ -115,7 +141,8 @@ std::string EncodeRow(const DesiredConfig& config) {
 }
 
 std::optional<Space> DecodeSpaceRow(std::string_view row) {
-  const bool is_extended = row.starts_with(kOverridesRowVersion) || row.starts_with(kSitesRowVersion);
+  const bool is_extended =
+      row.starts_with(kOverridesRowVersion) || row.starts_with(kSitesRowVersion) || row.starts_with(kAccessRowVersion);
   std::optional<Space> space = is_extended ? DecodeExtendedSpace(row) : DecodeFieldsRow<Space>(row);
   const bool valid =
       space && space->group > kSystemGroup && space->phase >= Space::Phase::kRestoring &&
@@ -127,15 +154,11 @@ std::optional<Space> DecodeSpaceRow(std::string_view row) {
 }
 
 std::optional<PlacementPolicy> DecodePolicyRow(std::string_view row) {
-  const bool has_limits = row.starts_with(kRateLimitsRowVersion);
-  if (!has_limits && !row.starts_with(kSitesRowVersion)) return DecodeFieldsRow<PlacementPolicy>(row);
+  if (FeatureLevelOfRow(row) == 0 || row.starts_with(kOverridesRowVersion))
+    return DecodeFieldsRow<PlacementPolicy>(row);
   PlacementPolicy policy;
   const auto is_known = [](const NodeRoleEntry& entry) { return entry.role <= NodeRole::kStandby; };
-  const bool decoded =
-      has_limits ? DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones, &policy.rate_limits) &&
-                       !policy.rate_limits.empty()
-                 : DecodeExtendedRow(row, &policy, &policy.roles, &policy.leader_zones) && UsesSites(policy);
-  const bool valid = decoded && std::ranges::all_of(policy.roles, is_known);
+  const bool valid = DecodeExtendedPolicy(row, &policy) && std::ranges::all_of(policy.roles, is_known);
   return valid ? std::optional(std::move(policy)) : std::nullopt;
 }
 

@@ -18,7 +18,8 @@ std::string SpaceRowKey(GroupId group);
 inline constexpr char kOverridesRowVersion = 2;
 // The same for a row of any of the three kinds that has node roles, read replicas or leader zones.
 inline constexpr char kSitesRowVersion = 3;
-inline constexpr char kRateLimitsRowVersion = 4;        // The same for a policy that has rate limits.
+inline constexpr char kRateLimitsRowVersion = 4;  // The same for a policy that has rate limits.
+inline constexpr char kAccessRowVersion = 5;      // The same for a closed space, and for a policy that has listed keys.
 std::uint32_t FeatureLevelOfRow(std::string_view row);  // Returns the lowest level that admits the row's format.
 
 std::string EncodeRow(const Space& space);

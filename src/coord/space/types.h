@@ -70,6 +70,14 @@ struct SpacePort {
 inline constexpr std::uint32_t kSpaceOverridesLevel = 11;
 inline constexpr std::uint32_t kSitesLevel = 11;  // Node roles, read replicas and preferred leader zones.
 inline constexpr std::uint32_t kRateLimitsLevel = 12;
+inline constexpr std::uint32_t kAccessLevel = 13;  // Closed spaces and listed keys.
+
+// Whom a space admits through etcd's API while it has no users, besides root.
+enum class SpaceAdmission : std::uint8_t {
+  kAnyone,
+  kUsers,  // Nobody: the space is closed.
+  kOwnCa,  // The certificates of the space's CA. Its users need such a certificate too.
+};
 
 // The settings of a space that take precedence over the nodes' flags, or add to them.
 struct SpaceOverrides {
@@ -104,6 +112,7 @@ struct Space {
   std::vector<SpacePort> ports;
   SpaceOverrides overrides = {};
   std::vector<std::string> leader_zones = {};  // The zones in which the leader should be, best first.
+  bool needs_credentials = false;              // The user documentation calls such a space closed.
 
   // ---- Placement. The vectors hold replica ids in ascending order. `desired`, `leaving` and `readers` together have
   // at most one replica per node.
@@ -114,6 +123,10 @@ struct Space {
   std::vector<ReplicaId> leaving;       // Removed from `desired`, but possibly still needed.
   std::vector<ReplicaId> readers = {};  // The read replicas, which never vote.
 
+  SpaceAdmission admission() const {
+    if (!overrides.trusted_ca.empty()) return SpaceAdmission::kOwnCa;
+    return needs_credentials ? SpaceAdmission::kUsers : SpaceAdmission::kAnyone;
+  }
   bool moving() const { return voters != desired || !leaving.empty(); }
   std::vector<ReplicaId> placed() const {
     std::vector<ReplicaId> all = desired;
@@ -146,6 +159,19 @@ struct NodeRoleEntry {
   NodeRole role = NodeRole::kRegular;
 };
 
+// A credential of a cluster whose nodes run with --listed-keys. It holds nothing secret.
+struct ListedKey {
+  // The values are stored on disk, and are those of quorate.v1.Credential.Kind.
+  enum class Kind : std::uint8_t { kClient = 0, kZooKeeperClient = 1, kNode = 2, kJoinToken = 3 };
+  Kind kind = Kind::kClient;
+  std::string name = {};         // The certificate's common name. Empty for a join token.
+  std::string fingerprint = {};  // The SHA-256 of the public key, or of the token's secret.
+  std::string peer_url = {};     // Only for a node.
+  std::int64_t created_ms = 0;
+  std::int64_t expires_ms = 0;  // Only for a join token.
+  friend bool operator==(const ListedKey&, const ListedKey&) = default;
+};
+
 struct PlacementPolicy {
   std::uint64_t version = 0;
   // Replace the replicas of a node that is silent this long. Zero means never.
@@ -156,6 +182,7 @@ struct PlacementPolicy {
   std::vector<NodeRoleEntry> roles = {};       // A node without an entry is regular.
   std::vector<std::string> leader_zones = {};  // Those of the space `default`.
   std::vector<RateLimit> rate_limits = {};     // Of all spaces.
+  std::vector<ListedKey> listed_keys = {};
 
   std::string ZoneOf(std::string_view node) const;  // Empty if the node is in no zone.
   // A role that never votes counts only for a learner of the system group, because a voter cannot be demoted.

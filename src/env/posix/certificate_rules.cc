@@ -14,6 +14,7 @@
 #include "base/quantities.h"
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
+#include "env/posix/listed_keys.h"
 #include "env/posix/pem_file.h"
 #include "env/posix/scoped_ca.h"
 #include "env/posix/tls_context.h"
@@ -26,6 +27,7 @@ struct CertificateRules {
   std::string name;
   std::string host;
   bool members = false;
+  std::shared_ptr<const ListedKeys> listed_clients, listed_servers;
 };
 
 // Of one connection.
@@ -35,6 +37,7 @@ struct Handshake {
   FindScopedCa find_scoped_ca;
   bool trusts_context = true;  // False if the context asks for no certificate, and so has no CAs for clients.
   std::shared_ptr<const ScopedCa> verified_by;
+  ListedKeys::Withdrawal withdrawal;
 };
 
 template <class Kept>
@@ -141,13 +144,24 @@ CertificateRefusal VerifyServer(SSL* ssl, X509_STORE_CTX* shown, const Certifica
   return refusal.refused() ? refusal : JudgeNames(rules, HandshakeOf(ssl).host, X509_STORE_CTX_get0_cert(shown));
 }
 
+// The certificates of a ScopedCa are never listed.
+CertificateRefusal CheckKeyIsListed(SSL* ssl, const X509* certificate, const CertificateRules& rules) {
+  const ListedKeys* listed = (SSL_is_server(ssl) == 1 ? rules.listed_clients : rules.listed_servers).get();
+  if (listed == nullptr || HandshakeOf(ssl).verified_by != nullptr) return {};
+  HandshakeOf(ssl).withdrawal = listed->Find(certificate);
+  if (HandshakeOf(ssl).withdrawal != nullptr) return {};
+  return {X509_V_ERR_CERT_REVOKED, "the cluster does not list the key of " + QuotedSubject(certificate) +
+                                       " for this port: see quorate credentials list"};
+}
+
 // Takes the place of OpenSSL's own verification.
 int Verify(X509_STORE_CTX* shown, void* kept) {
   auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(shown, SSL_get_ex_data_X509_STORE_CTX_idx()));
   RemoveKeyUsage(X509_STORE_CTX_get0_cert(shown));
   if (SSL_get_verify_mode(ssl) == SSL_VERIFY_NONE) return 1;
   const auto& rules = *static_cast<const CertificateRules*>(kept);
-  const CertificateRefusal refusal = (SSL_is_server(ssl) == 1 ? VerifyClient : VerifyServer)(ssl, shown, rules);
+  CertificateRefusal refusal = (SSL_is_server(ssl) == 1 ? VerifyClient : VerifyServer)(ssl, shown, rules);
+  if (!refusal.refused()) refusal = CheckKeyIsListed(ssl, X509_STORE_CTX_get0_cert(shown), rules);
   if (!refusal.refused()) return 1;
   X509_STORE_CTX_set_error(shown, refusal.code);
   HandshakeOf(ssl).refusal = std::string(X509_verify_cert_error_string(refusal.code)) + ": " + refusal.reason;
@@ -161,6 +175,8 @@ Status SetCertificateRules(const TlsOptions& options, SSL_CTX* context) {
   rules->name = options.allowed_name;
   rules->host = options.allowed_host;
   rules->members = options.hosts == TlsOptions::Hosts::kMembers;
+  rules->listed_clients = options.listed_clients;
+  rules->listed_servers = options.listed_servers;
   rules->chain.ca_file = options.ca_file;
   if (!options.revoked_file.empty()) {
     rules->chain.revoked = ReadRevoked(options.revoked_file);
@@ -188,6 +204,11 @@ void AcceptScopedCa(SSL* ssl, FindScopedCa find) {
 const ScopedCa* VerifyingScopedCa(const SSL* ssl) {
   const void* const found = SSL_get_ex_data(ssl, HandshakeIndex());
   return found == nullptr ? nullptr : static_cast<const Handshake*>(found)->verified_by.get();
+}
+
+const std::atomic<bool>* KeyWithdrawalOf(const SSL* ssl) {
+  const void* const found = SSL_get_ex_data(ssl, HandshakeIndex());
+  return found == nullptr ? nullptr : static_cast<const Handshake*>(found)->withdrawal.get();
 }
 
 std::string CertificateRefusalOf(const SSL* ssl) {

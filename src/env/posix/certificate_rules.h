@@ -5,6 +5,7 @@
 // as the SSL_CTX, which sessions keep. Thread rule: any thread.
 #pragma once
 
+#include <atomic>
 #include <string>
 
 #include "base/result.h"
@@ -26,6 +27,8 @@ void ExpectHost(SSL* ssl, const std::string& host);
 void AcceptScopedCa(SSL* ssl, FindScopedCa find);
 // Returns the CA that verified the client's certificate, or null if no ScopedCa did. It lives as long as `ssl`.
 const ScopedCa* VerifyingScopedCa(const SSL* ssl);
+// Returns the flag of the other end's key in ListedKeys, or null if the key needs none. It lives as long as `ssl`.
+const std::atomic<bool>* KeyWithdrawalOf(const SSL* ssl);
 
 // Why the other end's certificate was refused, for people; empty if it was not.
 std::string CertificateRefusalOf(const SSL* ssl);

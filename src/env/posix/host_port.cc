@@ -52,7 +52,9 @@ Result<HostPort> ParseSocketFile(std::string_view text) {
 }
 
 std::string SocketPathOf(std::string_view host) {
-  return std::string(host.starts_with(kSocketFileScheme) ? host.substr(kSocketFileScheme.size()) : "");
+  std::string path(host.starts_with(kSocketFileScheme) ? host.substr(kSocketFileScheme.size()) : "");
+  if (path.starts_with('@')) path[0] = '\0';  // As in Go and systemd, this names an abstract socket.
+  return path;
 }
 
 }  // namespace quorate::env

@@ -19,6 +19,7 @@
 
 namespace quorate::env {
 
+class ListedKeys;
 class TlsContext;
 
 struct TlsOptions {
@@ -52,6 +53,10 @@ struct TlsOptions {
   std::string dial_certificate_file;
   std::string dial_key_file;
   bool only_tls12 = false;
+
+  // If set, the certificate of an accepted client, or of a dialled server, counts only while its key is listed.
+  std::shared_ptr<const ListedKeys> listed_clients = nullptr;
+  std::shared_ptr<const ListedKeys> listed_servers = nullptr;
 
   // Set if a reload can replace these options. Returns the context that then serves each new connection. Any thread.
   std::function<std::shared_ptr<TlsContext>()> current_context = {};

@@ -163,6 +163,7 @@ void TlsSession::TrustScopedCa(FindScopedCa find) {
 bool TlsSession::HasFailed() {
   if (scoped_ca_ != nullptr && scoped_ca_->withdrawn() && failure_.empty())
     failure_ = "the CA of the other end's certificate is no longer trusted";
+  if (key_withdrawn_ != nullptr && *key_withdrawn_ && failure_.empty()) failure_ = "the other end's key was revoked";
   return !failure_.empty();
 }
 
@@ -175,6 +176,7 @@ TlsSession::Outcome TlsSession::Handshake() {
   if (result != 1) return {Translate(result), 0};
   established_ = true;
   scoped_ca_ = VerifyingScopedCa(ssl_);
+  key_withdrawn_ = KeyWithdrawalOf(ssl_);
   first_bytes_ = {};
   return {};
 }

@@ -7,6 +7,7 @@
 //  3. A Write that wanted something is repeated with the same bytes first.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -91,7 +92,8 @@ class TlsSession {
   SSL* ssl_;
   TlsWire& wire_;
   const bool accepts_;
-  const ScopedCa* scoped_ca_ = nullptr;  // `ssl_` keeps it alive.
+  const ScopedCa* scoped_ca_ = nullptr;               // `ssl_` keeps it alive.
+  const std::atomic<bool>* key_withdrawn_ = nullptr;  // `ssl_` keeps it alive.
   bool established_ = false;
   bool plain_ = false;
   bool drained_ = false;  // the wire gave less than was asked for: nothing more is there now

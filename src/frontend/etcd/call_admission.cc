@@ -45,7 +45,7 @@ struct MethodTraits {
        "Transactions/Finish, Transactions/Resolve, KV/Compact",
        kWrite | kUnlimited},
       {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, "
-       "Journal/, Health/",
+       "Journal/, Health/, Credentials/",
        kUnlimited},
       {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage, Journal/", kWaits},
       {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Maintenance/Snapshot, Health/Watch, "
@@ -57,7 +57,8 @@ struct MethodTraits {
        "Cluster/MemberAdd, Cluster/MemberRemove, Cluster/MemberUpdate, Cluster/MemberPromote, Cluster/MemberReplace, "
        "Cluster/FinishUpgrade, Maintenance/MoveLeader, Locks/Break, Locks/Guard, Locks/Unguard, Transactions/Resolve, "
        "Spaces/Create, Spaces/Update, Spaces/Delete, Spaces/Move, Spaces/SetPolicy, Spaces/PromoteStandby, "
-       "Backups/Plant, Traffic/SetLimit, Traffic/SetLogLevel, Traffic/Disconnect",
+       "Backups/Plant, Traffic/SetLimit, Traffic/SetLogLevel, Traffic/Disconnect, Credentials/Create, "
+       "Credentials/Revoke",
        kAdminChange},
       {"Traffic/Disconnect", kDisconnect},
   });

@@ -34,7 +34,7 @@ EtcdFrontend::EtcdFrontend(coord::Backend& backend, env::Executor& executor, env
     : services_(std::make_unique<Services>(Wiring{backend, executor, random, std::move(options)})),
       gateway_(std::make_unique<Gateway>(
           executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); },
-          services_->wiring.options.auth.required)) {
+          /*uses_certificates=*/true)) {
   const OpenCall open = [this](std::string_view path, net::ServerCall& call) { return Open(path, call); };
   services_->recipes = std::make_unique<RecipesService>(executor, open);
   services_->transactions = std::make_unique<TransactionsService>(executor, random, open);
@@ -60,7 +60,8 @@ std::unique_ptr<net::CallHandler> EtcdFrontend::Open(std::string_view path, net:
   if (!view.leader && LeaderMonitor::Requires(call)) return refuse(WithoutEffect(NoLeader()));
   const bool awaits_changes = method->Has(RpcMethod::kOpenEnded) && !method->Has(RpcMethod::kOnLearner);
   if (awaits_changes && coord::HasSteppedAside(view.serving_state)) return refuse(WithoutEffect(MemberDegraded()));
-  return services_->gate.Pass(method->rule, view.auth_enabled, call,
+  const Rule rule = method->RuleOf(call, services_->wiring.options.auth);
+  return services_->gate.Pass(rule, method->Has(RpcMethod::kBackup), view.auth_enabled, call,
                               [this, method](net::ServerCall& open, std::shared_ptr<CallAuth> who) {
                                 return OpenWithAdmission(*services_, *method, open, std::move(who));
                               });
@@ -86,6 +87,10 @@ const HealthAnswers& EtcdFrontend::health_answers() const {
 
 const Options& EtcdFrontend::options() const {
   return services_->wiring.options;
+}
+
+AuthService& EtcdFrontend::auth_service() {
+  return services_->auth;
 }
 
 std::vector<std::string> EtcdFrontend::Methods() {

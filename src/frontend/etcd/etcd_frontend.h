@@ -33,6 +33,7 @@ class EtcdFrontend final : public net::GrpcService, public net::HttpService {
   void ServeMetrics(std::function<std::string()> render);
   const HealthAnswers& health_answers() const;
   const Options& options() const;
+  AuthService& auth_service();
 
   std::unique_ptr<net::CallHandler> Open(std::string_view path, net::ServerCall& call) override;
   bool HasService(std::string_view service) const override;

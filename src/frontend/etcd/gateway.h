@@ -25,7 +25,7 @@ class Gateway {
  public:
   using Open = OpenCall;
 
-  // As in etcd, a client certificate names no user in the gateway, unless `uses_certificates` is set.
+  // The calls carry the client's certificate only if `uses_certificates` is set. AccessRules decides whether it counts.
   Gateway(env::Executor& executor, Open open, bool uses_certificates = false)
       : executor_(executor), open_(std::move(open)), uses_certificates_(uses_certificates) {}
 

@@ -13,6 +13,7 @@
 #include "frontend/etcd/standard_services.h"
 #include "frontend/etcd/transactions/cross_space_calls.h"
 #include "quorate/journal.pb.h"
+#include "quorate/locks.pb.h"
 #include "quorate/traffic.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -54,6 +55,30 @@ template <auto open>
 constexpr StreamMethod kStandard =
     [](Services&, net::ServerCall& call, const std::shared_ptr<CallAuth>&) { return open(call); };
 
+template <auto is_administration, UnaryMethod method>
+constexpr UnaryMethod kAdminIf = [](Services& services, std::string_view message, const Reply& reply) {
+  if (!reply.live() || !is_administration(message)) {
+    method(services, message, reply);
+    return;
+  }
+  services.gate.CheckAdministration(reply.call(),
+                                    [&services, message = std::string(message), reply](const Status& may) {
+                                      if (!may.ok()) reply.Fail(may);
+                                      if (reply.live()) method(services, message, reply);
+                                    });
+};
+
+bool ChangesAlarms(std::string_view message) {
+  etcdserverpb::AlarmRequest request;
+  return request.ParseFromString(std::string(message)) && request.action() != etcdserverpb::AlarmRequest::GET;
+}
+
+// The guards of znodes and of Consul's keys are stored as prefixes that begin with a zero byte.
+bool GuardsOtherProtocol(std::string_view message) {
+  v1::GuardRequest request;
+  return request.ParseFromString(std::string(message)) && request.prefix().starts_with('\0');
+}
+
 std::unique_ptr<net::CallHandler> OpenRangeStream(Services& services, net::ServerCall& call,
                                                   const std::shared_ptr<CallAuth>& caller) {
   return std::make_unique<RangeStreamCall>(services.wiring, *services.steps, call, caller);
@@ -74,7 +99,7 @@ void AnswerHealthCheck(Services&, std::string_view message, const Reply& reply) 
 }
 
 constexpr unsigned kOnLearner = RpcMethod::kOnLearner, kPassive = RpcMethod::kPassive,
-                   kOpenEnded = RpcMethod::kOpenEnded;
+                   kOpenEnded = RpcMethod::kOpenEnded, kBackup = RpcMethod::kBackup;
 
 constexpr RpcMethod kRpcMethods[] = {
     // On a learner, the two range handlers accept only serializable reads.
@@ -83,7 +108,7 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/etcdserverpb.KV/Put", "kv/put", Rule::kKeys, kUnary<&Services::kv, &KvService::Put>},
     {"/etcdserverpb.KV/DeleteRange", "kv/deleterange", Rule::kKeys, kUnary<&Services::kv, &KvService::DeleteRange>},
     {"/etcdserverpb.KV/Txn", "kv/txn", Rule::kKeys, kUnary<&Services::kv, &KvService::Txn>},
-    {"/etcdserverpb.KV/Compact", "kv/compaction", Rule::kAdmin, kUnary<&Services::kv, &KvService::Compact>},
+    {"/etcdserverpb.KV/Compact", "kv/compaction", Rule::kMaintenance, kUnary<&Services::kv, &KvService::Compact>},
 
     {"/etcdserverpb.Watch/Watch", "watch", Rule::kStream, kStream<&Services::watch, &WatchService::Open>,
      kPassive | kOpenEnded},
@@ -117,14 +142,14 @@ constexpr RpcMethod kRpcMethods[] = {
      kUnary<&Services::maintenance, &MaintenanceService::Status>, kOnLearner},
     // Any user may list alarms. The handler requires root to change them.
     {"/etcdserverpb.Maintenance/Alarm", "maintenance/alarm", Rule::kUser,
-     kUnary<&Services::maintenance, &MaintenanceService::Alarm>},
-    {"/etcdserverpb.Maintenance/Hash", "maintenance/hash", Rule::kAdmin,
+     kAdminIf<ChangesAlarms, kUnary<&Services::maintenance, &MaintenanceService::Alarm>>},
+    {"/etcdserverpb.Maintenance/Hash", "maintenance/hash", Rule::kMaintenance,
      kUnary<&Services::maintenance, &MaintenanceService::Hash>},
-    {"/etcdserverpb.Maintenance/HashKV", "maintenance/hashkv", Rule::kAdmin,
+    {"/etcdserverpb.Maintenance/HashKV", "maintenance/hashkv", Rule::kMaintenance,
      kUnary<&Services::maintenance, &MaintenanceService::HashKv>},
-    {"/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", Rule::kAdmin,
+    {"/etcdserverpb.Maintenance/Defragment", "maintenance/defragment", Rule::kMaintenance,
      kUnary<&Services::maintenance, &MaintenanceService::Defragment>},
-    {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", Rule::kAdmin, OpenSnapshot, kPassive},
+    {"/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", Rule::kAdmin, OpenSnapshot, kPassive | kBackup},
     {"/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer-leadership", Rule::kAdmin,
      kUnary<&Services::maintenance, &MaintenanceService::MoveLeader>},
     {"/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", Rule::kAdmin, kStateless<Downgrade>},
@@ -189,9 +214,11 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Locks/Renew", "locks/renew", Rule::kKeys, kUnary<&Services::locks, &LocksService::Renew>},
     {"/quorate.v1.Locks/Release", "locks/release", Rule::kKeys, kUnary<&Services::locks, &LocksService::Release>},
     {"/quorate.v1.Locks/Check", "locks/check", Rule::kKeys, kUnary<&Services::locks, &LocksService::Check>, kOnLearner},
-    {"/quorate.v1.Locks/Guard", "locks/guard", Rule::kKeys, kUnary<&Services::locks, &LocksService::Guard>},
-    {"/quorate.v1.Locks/Unguard", "locks/unguard", Rule::kKeys, kUnary<&Services::locks, &LocksService::Unguard>},
-    {"/quorate.v1.Locks/Break", "locks/break", Rule::kAdmin, kUnary<&Services::locks, &LocksService::Break>},
+    {"/quorate.v1.Locks/Guard", "locks/guard", Rule::kKeys,
+     kAdminIf<GuardsOtherProtocol, kUnary<&Services::locks, &LocksService::Guard>>},
+    {"/quorate.v1.Locks/Unguard", "locks/unguard", Rule::kKeys,
+     kAdminIf<GuardsOtherProtocol, kUnary<&Services::locks, &LocksService::Unguard>>},
+    {"/quorate.v1.Locks/Break", "locks/break", Rule::kMaintenance, kUnary<&Services::locks, &LocksService::Break>},
     {"/quorate.v1.Locks/List", "locks/list", Rule::kUser, kUnary<&Services::locks, &LocksService::List>},
 
     {"/quorate.v1.Spaces/Create", "spaces/create", Rule::kAdmin, kOnNode<NodeMethod::kCreateSpace>, kOnLearner},
@@ -199,20 +226,24 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Spaces/Delete", "spaces/delete", Rule::kAdmin, kOnNode<NodeMethod::kDeleteSpace>, kOnLearner},
     {"/quorate.v1.Spaces/Move", "spaces/move", Rule::kAdmin, kOnNode<NodeMethod::kMoveSpace>, kOnLearner},
     {"/quorate.v1.Spaces/SetPolicy", "spaces/set-policy", Rule::kAdmin, kOnNode<NodeMethod::kSetPolicy>, kOnLearner},
-    {"/quorate.v1.Spaces/Describe", "spaces/describe", Rule::kAdmin, kOnNode<NodeMethod::kDescribeSpace>, kOnLearner},
-    {"/quorate.v1.Spaces/List", "spaces/list", Rule::kAdmin, kOnNode<NodeMethod::kListSpaces>, kOnLearner},
+    {"/quorate.v1.Spaces/Describe", "spaces/describe", Rule::kMaintenance, kOnNode<NodeMethod::kDescribeSpace>,
+     kOnLearner},
+    {"/quorate.v1.Spaces/List", "spaces/list", Rule::kMaintenance, kOnNode<NodeMethod::kListSpaces>,
+     kOnLearner | kBackup},
     {"/quorate.v1.Spaces/Count", "spaces/count", Rule::kUser, kStateless<CountContents>, kOnLearner},
-    {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kAdmin, kOnNode<NodeMethod::kBalanceSpaces>, kOnLearner},
-    {"/quorate.v1.Spaces/DescribeStandby", "spaces/describe-standby", Rule::kAdmin,
+    {"/quorate.v1.Spaces/Balance", "spaces/balance", Rule::kMaintenance, kOnNode<NodeMethod::kBalanceSpaces>,
+     kOnLearner},
+    {"/quorate.v1.Spaces/DescribeStandby", "spaces/describe-standby", Rule::kMaintenance,
      kOnNode<NodeMethod::kDescribeStandby>, kOnLearner},
     {"/quorate.v1.Spaces/PromoteStandby", "spaces/promote-standby", Rule::kAdmin, kOnNode<NodeMethod::kPromoteStandby>,
      kOnLearner},
 
-    {"/quorate.v1.Backups/Pin", "backups/pin", Rule::kAdmin, kOnNode<NodeMethod::kPinBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Pin", "backups/pin", Rule::kAdmin, kOnNode<NodeMethod::kPinBackup>, kOnLearner | kBackup},
     {"/quorate.v1.Backups/Deleted", "backups/deleted", Rule::kAdmin, kOnNode<NodeMethod::kListDeletedSpaces>,
      kOnLearner},
-    {"/quorate.v1.Backups/Read", "backups/read", Rule::kAdmin, kOnNode<NodeMethod::kReadBackup>, kOnLearner},
-    {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<NodeMethod::kConfirmBackup>, kOnLearner},
+    {"/quorate.v1.Backups/Read", "backups/read", Rule::kAdmin, kOnNode<NodeMethod::kReadBackup>, kOnLearner | kBackup},
+    {"/quorate.v1.Backups/Confirm", "backups/confirm", Rule::kAdmin, kOnNode<NodeMethod::kConfirmBackup>,
+     kOnLearner | kBackup},
     {"/quorate.v1.Backups/Plant", "backups/plant", Rule::kAdmin, kOnNode<NodeMethod::kRestoreSpace>, kOnLearner},
 
     {"/quorate.v1.Traffic/Top", "traffic/top", Rule::kAdmin,
@@ -221,7 +252,7 @@ constexpr RpcMethod kRpcMethods[] = {
      kStateless<ForwardWithinSpace<v1::TopRequest, NodeMethod::kStorageByPrefix>>, kOnLearner},
     {"/quorate.v1.Traffic/Disconnect", "traffic/disconnect", Rule::kAdmin,
      kStateless<ForwardWithinSpace<v1::DisconnectRequest, NodeMethod::kDisconnect>>, kOnLearner},
-    {"/quorate.v1.Traffic/ListLimits", "traffic/list-limits", Rule::kAdmin,
+    {"/quorate.v1.Traffic/ListLimits", "traffic/list-limits", Rule::kMaintenance,
      kStateless<ForwardWithinSpace<v1::ListLimitsRequest, NodeMethod::kListLimits>>, kOnLearner},
     {"/quorate.v1.Traffic/SetLimit", "traffic/set-limit", Rule::kAdmin, kOnNode<NodeMethod::kSetLimit>, kOnLearner},
     {"/quorate.v1.Traffic/SetLogLevel", "traffic/set-log-level", Rule::kAdmin, kOnNode<NodeMethod::kSetLogLevel>,
@@ -229,6 +260,15 @@ constexpr RpcMethod kRpcMethods[] = {
 
     {"/quorate.v1.Journal/History", "journal/history", Rule::kAdmin,
      kStateless<ForwardWithinSpace<v1::HistoryRequest, NodeMethod::kHistory>>, kOnLearner},
+
+    {"/quorate.v1.Credentials/Create", "credentials/create", Rule::kAdmin, kOnNode<NodeMethod::kCreateCredential>,
+     kOnLearner},
+    {"/quorate.v1.Credentials/List", "credentials/list", Rule::kAdmin, kOnNode<NodeMethod::kListCredentials>,
+     kOnLearner},
+    {"/quorate.v1.Credentials/Revoke", "credentials/revoke", Rule::kAdmin, kOnNode<NodeMethod::kRevokeCredentials>,
+     kOnLearner},
+    // The handler checks the join token.
+    {"/quorate.v1.Credentials/Join", "credentials/join", Rule::kAnyone, kOnNode<NodeMethod::kJoinCluster>, kOnLearner},
 
     {"/grpc.health.v1.Health/Check", "", Rule::kAnyone, AnswerHealthCheck, kOnLearner | kPassive},
     {"/grpc.health.v1.Health/Watch", "", Rule::kAnyone, kStandard<OpenHealthWatch>, kOnLearner | kPassive | kOpenEnded},
@@ -239,6 +279,12 @@ constexpr RpcMethod kRpcMethods[] = {
 };
 
 }  // namespace
+
+// A snapshot in etcd's format holds one space, with its znodes and Consul's data, but nothing of the other spaces.
+Rule RpcMethod::RuleOf(const net::ServerCall& call, const AuthOptions& auth) const {
+  const bool is_etcd_snapshot = Has(kBackup) && path.ends_with("/Snapshot") && !call.metadata(kOursHeader);
+  return is_etcd_snapshot && !auth.CurrentProtection().has_guarded_data ? Rule::kMaintenance : rule;
+}
 
 std::span<const RpcMethod> RpcMethods() {
   return kRpcMethods;

@@ -21,6 +21,7 @@ struct RpcMethod {
     kOnLearner = 1,  // A learner serves the method even before it has caught up.
     kPassive = 2,    // The call may stay open for long, and changes nothing that a backup would contain.
     kOpenEnded = 4,  // The call may wait indefinitely, so a member that stops ends it at once.
+    kBackup = 8,     // A backup needs the call, so the role and the secret for backups admit to it.
   };
 
   std::string_view path;           // For example, "/etcdserverpb.KV/Range".
@@ -30,6 +31,7 @@ struct RpcMethod {
   unsigned flags = 0;
 
   bool Has(Flag flag) const { return (flags & flag) != 0; }
+  Rule RuleOf(const net::ServerCall& call, const AuthOptions& auth) const;
 };
 
 std::span<const RpcMethod> RpcMethods();

@@ -357,23 +357,28 @@ Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, st
   for (std::size_t i = 0; i < (op == Op::kSetWatches ? 3 : 5); ++i) lists.at(i) = in.Strings();
   if (!in.ok()) return Code::kMarshalling;
   const auto& [data, absent, children, persistent, recursive] = lists;
-  const auto restore = [&](std::string_view path, bool fires, Type type, WatchTable& table) {
-    if (fires) return missed->push_back({type, std::string(path), nullptr});
-    table.Add(path, context.connection, kWatchOnce);
+  // A client that may not read the znode learns nothing, and keeps its watch. Anyone can learn that a znode is missing.
+  const auto restore = [&](std::string_view path, const std::optional<coord::Znode>& node, bool has_changed, Type type,
+                           WatchTable& table) {
+    if (has_changed && (!node || context.tree.AclOf(*node)->Allows(context.identity.caller(), AclEntry::kRead))) {
+      missed->push_back({node ? type : Type::kDeleted, std::string(path), nullptr});
+    } else {
+      table.Add(path, context.connection, kWatchOnce);
+    }
   };
   for (const std::string_view path : data) {
     const std::optional<coord::Znode> node = context.tree.Find(path);
-    restore(path, !node || node->mzxid > last_zxid_seen, node ? Type::kDataChanged : Type::kDeleted,
-            context.watches.data);
+    restore(path, node, !node || node->mzxid > last_zxid_seen, Type::kDataChanged, context.watches.data);
   }
   for (const std::string_view path : absent) {
-    restore(path, context.tree.Find(path).has_value(), Type::kCreated, context.watches.data);
+    const std::optional<coord::Znode> node = context.tree.Find(path);
+    restore(path, node, node.has_value(), Type::kCreated, context.watches.data);
   }
   for (const std::string_view path : children) {
     if (QUORATE_BUG(zk_child_watches_not_restored)) break;
     const std::optional<coord::Znode> node = context.tree.Find(path);
-    const bool fires = !node || context.tree.CountsOf(path, *node).pzxid > last_zxid_seen;
-    restore(path, fires, node ? Type::kChildrenChanged : Type::kDeleted, context.watches.children);
+    const bool has_changed = !node || context.tree.CountsOf(path, *node).pzxid > last_zxid_seen;
+    restore(path, node, has_changed, Type::kChildrenChanged, context.watches.children);
   }
   for (const std::string_view path : persistent) AddPersistentWatch(context, path, kWatchPersistent);
   for (const std::string_view path : recursive) AddPersistentWatch(context, path, kWatchRecursive);

@@ -39,8 +39,8 @@ std::optional<Code> ExecuteRead(const ReadContext& context, Op op, std::string_v
 bool IsLongRead(const ReadContext& context, Op op, std::string_view body);
 // Returns true if the size of the response depends on the tree.
 bool ReadsData(Op op);
-// Serves setWatches and setWatches2. If a one-shot watch would have fired since the client's last zxid, appends its
-// event to `missed`. Sets all other watches again.
+// Serves setWatches and setWatches2. If a one-shot watch would have fired since the client's last zxid, and the
+// client may read the znode, appends its event to `missed`. Sets all other watches again.
 Code RestoreWatches(const ReadContext& context, Op op, std::string_view body, std::vector<coord::ZnodeEvent>* missed);
 
 }  // namespace quorate::frontend::zookeeper

@@ -12,8 +12,9 @@ using Port = ListenerAccess;
 
 constexpr std::size_t kAccessNamesMax = 5;
 constexpr std::string_view kKnownProtections[] = {
-    Port::kOpen,     Port::kCertificate, Port::kSocketFile, Port::kLoopback,    Port::kMonitoring, Port::kLogin,
-    Port::kSkipAcls, Port::kAclAllow,    Port::kAclDeny,    Port::kCredentials, Port::kExempt};
+    Port::kOpen,   Port::kCertificate, Port::kSocketFile, Port::kLoopback, Port::kMonitoring,
+    Port::kLogin,  Port::kSkipAcls,    Port::kAclAllow,   Port::kAclDeny,  Port::kCredentials,
+    Port::kExempt, Port::kGuarded,     Port::kNoToken};
 
 // What a listener can protect or expose.
 enum Asset : unsigned {
@@ -31,26 +32,33 @@ struct Grant {
   std::string description;
   unsigned protects = 0;
   unsigned exposes = 0;
-  Remedy fix = {};  // Set if the listener exposes anything.
+  Remedy fix = {};             // Set if the listener exposes anything.
+  bool is_undeclared = false;  // Other machines can change data through it, and nobody has declared that.
 };
 
-Remedy EnableUsersRemedy(const std::string& space) {
-  const std::string space_flag = space.empty() ? "" : " --space " + space;
+// If the administration is guarded, only the admin socket can enable users.
+Remedy EnableUsersRemedy(const std::string& space, bool is_guarded = false) {
+  const std::string flags = Concat(space.empty() ? "" : " --space " + space, is_guarded ? " --data-dir DIR" : "");
   return {Concat("Enable users in ", space.empty() ? "default" : "each of these spaces",
                  ", or close the ports that expose it (docs/guide/security.md)"),
-          Concat("quorate user add root", space_flag, " && quorate auth enable", space_flag)};
+          Concat("quorate user add root", flags, " && quorate auth enable", flags)};
 }
 
 // The root of `default` can back up and delete any space. If `default` has no users, anyone is that root.
 Grant GrantForRoot(const SpaceAccess& space) {
   return {"anyone can back up and delete the space, because default has no users",
-          space.has_users ? unsigned{kAllAssets} : 0U, kAllAssets, EnableUsersRemedy("")};
+          space.has_users || space.is_closed ? unsigned{kAllAssets} : 0U, kAllAssets, EnableUsersRemedy("")};
 }
 
-Grant GrantForEtcdApi(const SpaceAccess& space, bool anyone_is_root) {
-  if (space.has_users && anyone_is_root) return GrantForRoot(space);
-  if (space.has_users) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
+Grant GrantForEtcdApi(const Port& port, const SpaceAccess& space, bool anyone_is_root) {
+  const bool is_protected = space.has_users || space.is_closed;
+  if (anyone_is_root && (is_protected || space.is_guarded)) return GrantForRoot(space);
+  if (is_protected) return {"anyone can read health and metrics only; data needs a user", kAllAssets};
   const std::string name = space.is_default ? "" : ShellQuote(space.names.empty() ? "" : space.names[0], "SPACE");
+  if (space.is_default ? port.protection == Port::kGuarded : space.is_guarded) {
+    return {"anyone can read and write all etcd keys; administration and backups need root", 0, kEtcdKeys,
+            EnableUsersRemedy(name, /*is_guarded=*/true)};
+  }
   return {
       Concat("anyone can read and write all keys, set guards, ", space.is_default ? "change members and spaces, " : "",
              "and take a snapshot with all znodes and Consul tokens"),
@@ -81,6 +89,7 @@ Grant GrantForConsul(const Port& port, const SpaceAccess& space) {
 }
 
 Grant GrantForDns(const Port& port) {
+  if (port.protection == Port::kNoToken) return {"nobody can look up anything, because DNS has no token"};
   if (port.protection == Port::kAclDeny)
     return {"anyone can look up the services and nodes that the DNS token may read"};
   return {"anyone can look up all services and nodes",
@@ -97,7 +106,7 @@ Grant GrantForPeerPort(const Port& port) {
   return {"anyone can pose as a member, and so read and change everything",
           0,
           kAllAssets,
-          {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/guide/security.md)"}};
+          {"Give the members --peer-cert-file, --peer-key-file and --peer-trusted-ca-file (docs/guide/own-ca.md)"}};
 }
 
 std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bool anyone_is_root) {
@@ -117,7 +126,8 @@ std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bo
         port.protection == Port::kCertificate ? "a client certificate is required" : "credentials are required",
         assets};
   }
-  if (protocol == Port::kEtcd || protocol == Port::kAdmin) return GrantForEtcdApi(space, anyone_is_root);
+  if (protocol == Port::kEtcd || protocol == Port::kAdmin)
+    return GrantForEtcdApi(port, space, anyone_is_root && port.protection != Port::kGuarded);
   if (protocol == Port::kZooKeeper) return GrantForZooKeeper(port, space);
   if (protocol == Port::kConsul) return GrantForConsul(port, space);
   if (protocol == Port::kDns) return GrantForDns(port);
@@ -130,7 +140,8 @@ std::optional<Grant> GrantForPort(const Port& port, const SpaceAccess& space, bo
 
 bool HasSameProtection(const SpaceAccess& a, const SpaceAccess& b) {
   if (a.is_default || b.is_default) return a.is_default == b.is_default;
-  return std::tie(a.has_users, a.znode_acls, a.listeners) == std::tie(b.has_users, b.znode_acls, b.listeners);
+  return std::tie(a.has_users, a.znode_acls, a.listeners, a.is_closed, a.is_guarded) ==
+         std::tie(b.has_users, b.znode_acls, b.listeners, b.is_closed, b.is_guarded);
 }
 
 std::string FormatFirstNames(std::vector<std::string> names, bool more) {
@@ -165,6 +176,8 @@ std::vector<GrantedPort> PortsOfGroup(const SpaceAccess& group, const std::vecto
       return one.title == title && one.grant.description == grant->description;
     });
     if (existing == ports.end()) existing = ports.insert(existing, {title, {}, *std::move(grant)});
+    if (port.is_undeclared && port.AllowsAnonymousChanges() && existing->grant.exposes != 0)
+      existing->grant.is_undeclared = true;
     const std::string location = Concat(member, port.address.empty() ? "" : " at ", port.address);
     if (std::ranges::count(existing->locations, location) == 0) existing->locations.push_back(location);
   };
@@ -214,6 +227,11 @@ Finding FindingOfGroup(const SpaceAccess& group, const std::vector<GrantedPort>&
     if (protecting.empty()) protecting.emplace_back("the login of its users");
     state = Concat(FormatNames(exposing), exposing.size() == 1 ? " exposes" : " expose", " what ",
                    FormatNames(protecting), protecting.size() == 1 ? " protects" : " protect");
+  } else if (std::ranges::any_of(ports, [](const GrantedPort& port) { return port.grant.is_undeclared; })) {
+    finding.severity = Severity::kWarning;
+    finding.fixes.push_back(
+        {"Secure the cluster (docs/guide/security.md). If it is meant to be open, start the "
+         "members with --insecure, or with QUORATE_INSECURE=true"});
   }
   finding.message = Concat(FormatSpaces(group), ": ", state);
   return finding;
@@ -232,10 +250,34 @@ void CheckRequireAuthIsUniform(const std::vector<MemberAccess>& members, Finding
                   "",
                   Concat("--require-auth is missing on ", FormatFirstNames(without, false),
                          ": any client that connects there can use the spaces that have no users"),
-                  {{"Restart every member with --require-auth (docs/guide/security.md)"}}});
+                  {{"Restart every member with --require-auth (docs/guide/own-ca.md)"}}});
+}
+
+// DNS answers NXDOMAIN for whatever its token may not read.
+void CheckDnsHasToken(const std::vector<MemberAccess>& members, Findings* out) {
+  const auto lacks_token = [](const SpaceAccess& group) {
+    return std::ranges::count(group.listeners, Port::kNoToken, &Port::protection) > 0;
+  };
+  std::vector<std::string> names;
+  for (const MemberAccess& member : members) {
+    if (std::ranges::any_of(member.report->spaces, lacks_token)) names.emplace_back(member.name);
+  }
+  if (names.empty()) return;
+  out->push_back({Severity::kWarning,
+                  Check::kAccess,
+                  "",
+                  Concat("DNS on ", FormatFirstNames(names, false), " finds no service, because Consul's ACLs deny it"),
+                  {{"Let the anonymous token read services and nodes, or start the members with --dns token_file=FILE "
+                    "(docs/guide/discovery.md)"}}});
 }
 
 }  // namespace
+
+bool ListenerAccess::AllowsAnonymousChanges() const {
+  const bool only_reads = protocol == kDns || protocol == kAdminServer || protocol == kMetrics;
+  return !only_reads &&
+         (protection == kOpen || protection == kGuarded || protection == kSkipAcls || protection == kAclAllow);
+}
 
 bool AccessReport::RequiresAuth() const {
   return std::ranges::count(listeners, Port::kCredentials, &Port::protection) > 0;
@@ -285,6 +327,7 @@ Findings CheckAccess(const std::vector<MemberAccess>& members) {
     if (!ports.empty()) findings.push_back(FindingOfGroup(group, ports));
   }
   CheckRequireAuthIsUniform(members, &findings);
+  CheckDnsHasToken(members, &findings);
   return findings;
 }
 

@@ -33,9 +33,16 @@ struct ListenerAccess {
   static constexpr char kCredentials[] = "credentials";  // --require-auth closes it.
   static constexpr char kExempt[] = "exempt";            // It is a DNS port that --allow-anonymous-dns opens.
 
+  static constexpr char kGuarded[] = "guarded";   // It is open for etcd's data, but its administration needs root.
+  static constexpr char kNoToken[] = "no-token";  // It is a DNS port whose token may read nothing.
+
+  // Returns true if the listener itself lets a caller without credentials change data or members.
+  bool AllowsAnonymousChanges() const;
+
   std::string protocol;
   std::string protection;
-  std::string address = {};  // Empty if it is withheld, or differs among the spaces of a group.
+  std::string address = {};    // Empty if it is withheld, or differs among the spaces of a group.
+  bool is_undeclared = false;  // Other machines can reach it, and its member runs without --insecure.
   auto operator<=>(const ListenerAccess&) const = default;
 };
 
@@ -47,6 +54,8 @@ struct SpaceAccess {
   std::vector<ListenerAccess> listeners;  // Listeners that serve only these spaces.
   std::vector<std::string> names;         // The first few, sorted.
   bool has_more_names = false;            // The group has spaces that `names` omits.
+  bool is_closed = false;                 // The space is closed, or has its own CA.
+  bool is_guarded = false;                // Its administration needs root. For `default`, each listener says so.
 };
 
 struct AccessReport {
@@ -69,7 +78,8 @@ struct MemberAccess {
 };
 
 // Returns one finding for each group of spaces. The finding is a warning if one listener exposes data that another
-// protects, and a note otherwise. If members disagree about the state of `default`, the first member's report is used.
+// protects, or if other machines can change the data although nobody has declared that. It is a note otherwise. If
+// members disagree about the state of `default`, the first member's report is used.
 Findings CheckAccess(const std::vector<MemberAccess>& members);
 
 }  // namespace quorate::server::health

@@ -63,6 +63,7 @@ void ForEachField(Is<ListenerAccess> auto& record, auto visit) {
   visit("protocol", record.protocol);
   visit("protection", record.protection);
   visit("address", record.address);
+  visit("undeclared", record.is_undeclared);
 }
 
 void ForEachField(Is<SpaceAccess> auto& record, auto visit) {
@@ -72,6 +73,8 @@ void ForEachField(Is<SpaceAccess> auto& record, auto visit) {
   visit("listeners", record.listeners);
   visit("names", record.names);
   visit("more", record.has_more_names);
+  visit("closed", record.is_closed);
+  visit("guarded", record.is_guarded);
 }
 
 void ForEachField(Is<AccessReport> auto& record, auto visit) {

@@ -139,11 +139,10 @@ void H1ServerSession::Dispatch(H1Parser& parser) {
   if (context_.http == nullptr) return exchange_->Respond({.status = 404, .body = "404 page not found\n"});
   const std::string* host = FindHeader(request.headers, "host");
   if (host != nullptr && !IsCrossOrigin(request.headers, *host)) request.certificate_name = stream_->certificate_name();
-  if (const HttpFilter& filter = context_.limits.http_filter) {
-    HttpFilterResult result = filter(request, stream_->encrypted());
-    exchange_->EditHeadersWith(std::move(result.edit_headers));
-    if (result.refusal) return exchange_->Respond(*std::move(result.refusal));
-  }
+  const ServerLimits& limits = context_.limits;
+  HttpFilterResult filtered = limits.browsers.Filter(limits.http_filter, request, stream_->encrypted());
+  exchange_->EditHeadersWith(std::move(filtered.edit_headers));
+  if (filtered.refusal) return exchange_->Respond(*std::move(filtered.refusal));
   const bool websocket = !parser.http10() && AsksForWebSocket(request);
   if (!websocket || !OpenWebSocket(request)) exchange_->Run(*context_.http, std::move(request));
 }

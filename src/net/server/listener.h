@@ -25,9 +25,9 @@
 #include "base/time_histogram.h"
 #include "env/posix/tls_context.h"
 #include "net/connection_origin.h"
+#include "net/http/browser_policy.h"
 #include "net/http/grpc_server.h"
 #include "net/http/h2_transport.h"
-#include "net/http/http_filter.h"
 #include "net/reactor.h"
 #include "net/shared_sum.h"
 #include "requests/request.h"
@@ -61,7 +61,8 @@ struct ServerLimits {
   std::size_t http1_header_bytes = 16 * 1024;
   std::size_t http1_body_bytes = 4 * 1024 * 1024;
   bool http2 = true;  // If false, HTTP/2 connections are closed unanswered, so gRPC clients choose another server.
-  HttpFilter http_filter = nullptr;  // Null admits every request.
+  HttpFilter http_filter = nullptr;  // Null admits every request that `browsers` does.
+  BrowserPolicy browsers = {};
 };
 
 // Calls of one method, since the start.

@@ -191,11 +191,9 @@ void ServerCallImpl::OpenPlain(RequestHead& head) {
   if (!head.content_type.empty()) request.headers.emplace_back("content-type", head.content_type);
   if (!head.timeout.empty()) request.headers.emplace_back("grpc-timeout", head.timeout);
   if (!IsCrossOrigin(request.headers, head.authority)) request.certificate_name = certificate_name();
-  HttpFilterResult filtered;
-  if (const HttpFilter& filter = session_.context_.limits.http_filter) {
-    if (!head.authority.empty()) request.headers.emplace(request.headers.begin(), "host", head.authority);
-    filtered = filter(request, session_.encrypted());
-  }
+  if (!head.authority.empty()) request.headers.emplace(request.headers.begin(), "host", head.authority);
+  const ServerLimits& limits = session_.context_.limits;
+  HttpFilterResult filtered = limits.browsers.Filter(limits.http_filter, request, session_.encrypted());
   request.goes_on = session_.context_.http->StreamsBody(request);
   state_.streamed = request.goes_on;
   handler_ = std::make_unique<H2Exchange>(*this, *session_.context_.http, std::move(request), std::move(filtered));

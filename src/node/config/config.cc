@@ -199,6 +199,11 @@ Status SetRequireAuth(const ServeFlags& flags, ServeConfig* config) {
   if (!dns.ok()) return dns.status();
   config->require_auth = *required;
   config->anonymous_dns = *dns;
+  config->tls_dir = flags.tls_dir;
+  config->backup_secret_file = flags.backup_secret_file;
+  ASSIGN_OR_RETURN(config->insecure, SwitchOf("insecure", flags.insecure));
+  ASSIGN_OR_RETURN(const bool lists_keys, SwitchOf("listed-keys", flags.listed_keys));
+  if (lists_keys) RETURN_IF_ERROR(RequireListedKeys(config));
   if (!*required) return Status::Ok();
   // A client without a certificate may connect and log in, unless one of etcd's flags demands a certificate.
   env::TlsOptions& tls = config->etcd_tls;
@@ -251,8 +256,11 @@ Status SetHttpAccess(const ServeFlags& flags, ServeConfig* config) {
   if (!gateway.ok()) return gateway.status();
   const Result<bool> insecure = SwitchOf("insecure-admin-gateway", flags.insecure_admin_gateway);
   if (!insecure.ok()) return insecure.status();
-  config->http = {AllowListOf(flags.cors), AllowListOf(flags.host_whitelist),
-                  *gateway || flags.enable_grpc_gateway.empty(), *insecure};
+  const std::vector<std::string_view> origins = SplitList(flags.cors);
+  config->http = {{origins.begin(), origins.end()},
+                  AllowListOf(flags.host_whitelist),
+                  *gateway || flags.enable_grpc_gateway.empty(),
+                  *insecure};
   if (*insecure && !config->http.gateway) {
     return FlagError("insecure-admin-gateway", "contradicts --enable-grpc-gateway=false");
   }
@@ -552,6 +560,18 @@ Status SetClientHandling(const ServeFlags& flags, ServeConfig* config) {
   return FlagError("etcd-version", "\"" + flags.etcd_version + "\" is not a version like " + std::string(kEtcdVersion));
 }
 
+Status SetBackups(const ServeFlags& flags, ServeConfig* config) {
+  constexpr int kBackupsMax = 1'000'000;
+  constexpr std::uint64_t kIntervalMaxNs = 366 * 24 * kHour;
+  ASSIGN_OR_RETURN(const std::uint64_t interval_ns, TimeOf("backup-every", flags.backup_every));
+  if (interval_ns < kSecond || interval_ns > kIntervalMaxNs)
+    return FlagError("backup-every", "from a second to a year");
+  ASSIGN_OR_RETURN(const int keep_count, ParseNumber("backup-keep", flags.backup_keep, 1, kBackupsMax));
+  ASSIGN_OR_RETURN(const std::uint64_t bytes_max, SizeOf("backup-size", flags.backup_size, 1, kSizeMax));
+  config->backups = {flags.backup_dir, interval_ns / kSecond, static_cast<std::uint64_t>(keep_count), bytes_max};
+  return Status::Ok();
+}
+
 Status SetMembershipRules(const ServeFlags& flags, ServeConfig* config) {
   const Result<int> learners = ParseNumber("max-learners", flags.max_learners, 0, INT32_MAX);
   if (!learners.ok()) return learners.status();
@@ -791,6 +811,7 @@ Result<ServeConfig> ValidateWhole(const ServeFlags& flags, zookeeper::Properties
   RETURN_IF_ERROR(SetFeatureLevel(flags, &config));
   RETURN_IF_ERROR(SetRequestLimits(flags, &config));
   RETURN_IF_ERROR(SetClientHandling(flags, &config));
+  RETURN_IF_ERROR(SetBackups(flags, &config));
   RETURN_IF_ERROR(SetMembershipRules(flags, &config));
   RETURN_IF_ERROR(SetAuth(flags, &config));
   RETURN_IF_ERROR(SetTiming(flags, &config));
@@ -820,6 +841,7 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
     settings.ensemble.defines_members = true;
     config->zookeeper = std::make_shared<const zookeeper::Settings>(std::move(settings));
   }
+  config->uses_zoo_cfg = !flags.zoo_cfg.empty();
   RETURN_IF_ERROR(SetRequireAuth(flags, &*config));
   RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
   RETURN_IF_ERROR(CheckRequireAuth(*config));

@@ -54,10 +54,23 @@ struct SpaceAddress {
 
 // Restrictions on plain HTTP at the etcd and admin ports. server/ports/http_policy.h enforces them.
 struct HttpAccess {
-  std::set<std::string> origins;  // --cors. Empty allows all.
+  std::set<std::string> origins;  // --cors. "*" allows all.
   std::set<std::string> hosts;    // --host-whitelist. Empty allows all.
   bool gateway = true;
   bool insecure_admin_gateway = false;
+};
+
+// The keys that each kind of port admits, with --listed-keys. server/credentials/key_list_keeper.h fills them in.
+struct PortKeys {
+  std::shared_ptr<env::ListedKeys> nodes, clients, zookeeper_clients;
+};
+
+// The backups that the node takes by itself. The values are the flags of `quorate snapshot save`.
+struct BackupSchedule {
+  std::string directory;  // Empty if it takes none.
+  std::uint64_t interval_seconds = 0;
+  std::uint64_t keep_count = 0;
+  std::uint64_t bytes_max = 0;
 };
 
 // Bounds on the age of the reads that may be stale, for the ports of each protocol. Zero means no bound.
@@ -99,6 +112,10 @@ struct ServeFlags {
   std::string snapshot_rate;
   std::string log_retention;
   std::string log_keep;
+  std::string backup_dir;
+  std::string backup_every = "1h";
+  std::string backup_keep = "24";
+  std::string backup_size = "8GiB";
   std::string journal;
   std::string journal_exclude;
   std::string journal_size = "64MiB";
@@ -123,6 +140,9 @@ struct ServeFlags {
   std::string warning_unary_request_duration = "300ms";
   std::string warning_apply_duration = "100ms";
   std::string require_auth;
+  std::string insecure;
+  std::string listed_keys;
+  std::string backup_secret_file;
   std::string allow_anonymous_dns;
   std::string tls_dir;
   std::string cert_file;
@@ -265,7 +285,13 @@ struct ServeConfig {
   HttpAccess http;
   bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
   bool anonymous_dns = false;  // DNS ports are exempt from require_auth.
-  bool in_pod = false;         // Started by `quorate kubernetes serve`.
+  bool insecure = false;       // The operator has declared the cluster open.
+  bool uses_zoo_cfg = false;
+  std::string tls_dir;
+  std::optional<PortKeys> listed_keys;
+  std::string backup_secret_file;
+  BackupSchedule backups;
+  bool in_pod = false;  // Started by `quorate kubernetes serve`.
   std::vector<IgnoredSetting> ignored_settings;
   LogSetup log;
   std::shared_ptr<const zookeeper::Settings> zookeeper;  // Null if the ZooKeeper port is not configured.

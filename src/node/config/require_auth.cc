@@ -1,7 +1,10 @@
 #include "node/config/require_auth.h"
 
+#include <memory>
 #include <string>
+#include <utility>
 
+#include "env/posix/listed_keys.h"
 #include "node/config/consul_settings.h"
 #include "node/config/zookeeper/settings.h"
 
@@ -9,7 +12,7 @@ namespace quorate::server {
 namespace {
 
 Status RequireAuthError(const std::string& problem) {
-  return Status::InvalidArgument("--require-auth: " + problem + " (docs/guide/security.md)");
+  return Status::InvalidArgument("--require-auth: " + problem + " (docs/guide/own-ca.md)");
 }
 
 Status CheckRequiredCertificates(const ServeConfig& config) {
@@ -53,6 +56,24 @@ void ApplyTlsDir(ServeFlags* flags, zookeeper::Properties* properties) {
        {std::pair("ssl.keyStore.location", "server.pem"), std::pair("ssl.trustStore.location", "ca.crt")}) {
     if (!properties->all().contains(key)) properties->Set(key, prefix + file, "--tls-dir");
   }
+}
+
+Status RequireListedKeys(ServeConfig* config) {
+  if (!config->require_auth || config->tls_dir.empty())
+    return Status::InvalidArgument("--listed-keys: it needs --require-auth and --tls-dir");
+  const PortKeys& keys = config->listed_keys.emplace(PortKeys{
+      std::make_shared<env::ListedKeys>(), std::make_shared<env::ListedKeys>(), std::make_shared<env::ListedKeys>()});
+  config->peer_tls.listed_clients = keys.nodes;
+  config->peer_tls.listed_servers = keys.nodes;
+  config->etcd_tls.listed_clients = keys.clients;
+  if (config->zookeeper == nullptr || config->zookeeper->auth.tls == nullptr) return Status::Ok();
+
+  zookeeper::Settings settings = *config->zookeeper;
+  env::TlsOptions tls = settings.auth.tls->options();
+  tls.listed_clients = keys.zookeeper_clients;
+  ASSIGN_OR_RETURN(settings.auth.tls, env::TlsContext::Open(std::move(tls)));
+  config->zookeeper = std::make_shared<const zookeeper::Settings>(std::move(settings));
+  return Status::Ok();
 }
 
 Status CheckRequireAuth(const ServeConfig& config) {

@@ -24,6 +24,9 @@ namespace quorate::server {
 // Fills in the TLS flags and ZooKeeper's key stores from the files in --tls-dir. Explicit settings take precedence.
 void ApplyTlsDir(ServeFlags* flags, zookeeper::Properties* properties);
 
+// Implements --listed-keys. Each port with TLS gets a list of keys, which is empty at first.
+Status RequireListedKeys(ServeConfig* config);
+
 // If `config` has require_auth, returns INVALID_ARGUMENT with the name of a setting that would let in a caller without
 // credentials.
 Status CheckRequireAuth(const ServeConfig& config);

@@ -31,6 +31,7 @@ Status CheckDatabases(const ServeConfig& config) {
 
 Status CheckSeparateCas(const ServeConfig& config) {
   const env::TlsOptions& peers = config.peer_tls;
+  if (config.listed_keys) return {};  // The peer port admits only the keys of nodes.
   if (!config.require_auth || !peers.allowed_name.empty() || !peers.allowed_host.empty()) return {};
   const auto of_clients = env::ReadCertificates("", config.etcd_tls.ca_file);
   const auto of_peers = env::ReadCertificates("", peers.ca_file);
@@ -40,7 +41,7 @@ Status CheckSeparateCas(const ServeConfig& config) {
       continue;
     return Status::InvalidArgument(
         "--require-auth: --peer-trusted-ca-file trusts the clients' CA, so any client could act as a member: use a "
-        "separate CA, or set --peer-cert-allowed-cn or --peer-cert-allowed-hostname (docs/guide/security.md)");
+        "separate CA, or set --peer-cert-allowed-cn or --peer-cert-allowed-hostname (docs/guide/own-ca.md)");
   }
   return {};
 }

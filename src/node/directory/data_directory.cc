@@ -228,8 +228,12 @@ Result<DataDirectory> DataDirectory::BeginOpen(env::Disk& disk, ServeConfig* con
   return directory;
 }
 
+bool DataDirectory::IsEmpty() const {
+  return !disk_->Exists(kClusterName);
+}
+
 bool DataDirectory::NeedsIdentity(const ServeConfig& config) const {
-  return !disk_->Exists(kClusterName) && (config.join || config.members.size() > 1);
+  return IsEmpty() && (config.join || config.members.size() > 1);
 }
 
 Status DataDirectory::FinishOpen(env::Random& random, ServeConfig* config) {

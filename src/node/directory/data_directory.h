@@ -69,6 +69,7 @@ class DataDirectory {
                                     const std::function<Status(ServeConfig*)>& join);
   // The steps of Open, for a caller that joins between them.
   static Result<DataDirectory> BeginOpen(env::Disk& disk, ServeConfig* config);
+  bool IsEmpty() const;
   bool NeedsIdentity(const ServeConfig& config) const;
   Status FinishOpen(env::Random& random, ServeConfig* config);
 

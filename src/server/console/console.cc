@@ -98,6 +98,7 @@ struct Console::Call {
   std::string consul_token;
   JsonCallback done;
   GroupId group = coord::kSystemGroup;
+  frontend::etcd::SpaceProtection protection;
   std::shared_ptr<coord::Backend> backend;
   coord::RequestContext context;
   std::shared_ptr<Accounting> accounting;
@@ -167,11 +168,13 @@ void Console::Handle(ConsoleRequest request, std::function<void(net::HttpRespons
 void Console::ResolveSpace(const SharedCall& call) {
   if (call->space == coord::kDefaultSpace) {
     call->backend = {std::shared_ptr<void>(), &deps_.wiring.backend};
+    call->protection = deps_.wiring.options.auth.CurrentProtection();
     return Identify(call);
   }
   deps_.spaces.registry().Resolve(call->space, lifetime_.Guard([this, call](const SpaceRegistry::ResolveResult& space) {
     if (!space.ok()) return call->done(space.status());
     call->group = (*space)->group;
+    call->protection = *(*space)->protection;
     call->backend = deps_.spaces.registry().MainThreadBackend(call->group);
     Identify(call);
   }));
@@ -183,33 +186,45 @@ void Console::Identify(const SharedCall& call) {
   call->accounting->request.space = call->accounting->space;
   frontend::etcd::Wiring wiring{*call->backend, deps_.wiring.executor, deps_.wiring.random, deps_.wiring.options};
   if (call->group != coord::kSystemGroup) wiring.options.space = call->group;
-  const frontend::etcd::AuthOptions& auth = wiring.options.auth;
+  const frontend::etcd::AccessRules rules(wiring.options.auth, call->protection, call->space,
+                                          frontend::etcd::Rule::kAdmin);
+  std::optional<frontend::etcd::LoginOfDefault> fallback;
   if (call->token) {
-    call->context.who = frontend::etcd::MakeTokens(wiring)->Show(*call->token);
-  } else if (auth.certificate_names && !call->certificate_name.empty()) {
-    call->context.who = frontend::etcd::CredentialOfCertificate(auth, call->certificate_name, call->space);
+    const std::unique_ptr<frontend::etcd::TokenProvider> tokens = frontend::etcd::MakeTokens(wiring);
+    call->context.who = tokens->Show(*call->token);
+    if (rules.AdmitsRootOfDefault())
+      fallback = frontend::etcd::FindLoginOfDefault(&deps_.wiring.backend, *tokens, *call->token);
+  } else if (!call->certificate_name.empty()) {
+    call->context.who = rules.CredentialOf(call->certificate_name, /*is_from_gateway=*/false);
   } else {
     return Authorize(call);
   }
-  const bool is_administrator = auth.required && !frontend::etcd::NeedsEnabledUsers(auth, call->context.who);
-  const auto privilege = is_administrator ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
-  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const coord::AuthResult& result) {
+
+  const auto go_on = [this, call](const coord::AuthResult& result, bool /*is_root_of_default*/) {
     call->accounting->request.caller = result.user;
     call->request.user = result.user;
     call->request.root = result.status.ok();
     Authorize(call);
-  }));
+  };
+  const auto privilege =
+      rules.IsAdministrator(call->context.who) ? coord::Privilege::kAdmin : coord::Privilege::kStrictAdmin;
+  frontend::etcd::AdmitOrAskDefault(*call->backend, call->context, privilege, std::move(fallback),
+                                    lifetime_.Guard(go_on));
 }
 
 void Console::Authorize(const SharedCall& call) {
-  using enum coord::Privilege;
-  if (call->request.root || HasConsulToken(*call)) return Admit(call);
-  const bool strict = deps_.config.require_auth;
-  const coord::Privilege privilege =
-      call->request.route == kStatusRoute ? (strict ? kStrictAdmin : kAdmin) : (strict ? kStrictUser : kUser);
-  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call](const coord::AuthResult& result) {
+  using frontend::etcd::Rule;
+  // A Consul token alone would not pass the Consul port of a space with its own CA.
+  const bool needs_certificate =
+      call->protection.admission == coord::SpaceAdmission::kOwnCa && !deps_.config.require_auth;
+  if (call->request.root || (HasConsulToken(*call) && !needs_certificate)) return Admit(call);
+
+  const frontend::etcd::AccessRules rules(deps_.wiring.options.auth, call->protection, call->space,
+                                          call->request.route == kStatusRoute ? Rule::kMaintenance : Rule::kUser);
+  const coord::Privilege privilege = rules.PrivilegeOf(call->context.who, call->certificate_name);
+  call->backend->Admit(call->context, privilege, lifetime_.Guard([this, call, rules](const coord::AuthResult& result) {
     if (result.status.ok()) return Admit(call);
-    call->done(result.status);
+    call->done(rules.Explain(result));
   }));
 }
 

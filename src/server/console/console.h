@@ -12,7 +12,7 @@
 //  3. The protocol's own ACLs allow the request.
 // The node that receives the request checks the first two conditions. A node with a replica checks the third.
 //
-// BrowserPolicy has already checked each request's Origin and Host. Runs on the main thread.
+// net::BrowserPolicy has already checked each request's Origin and Host. Runs on the main thread.
 #pragma once
 
 #include <functional>

@@ -12,6 +12,7 @@
 #include "monitor/metrics/exposition.h"
 #include "net/server/listener.h"
 #include "node/config/consul_settings.h"
+#include "node/config/exposure.h"
 #include "node/config/secrets.h"
 #include "server/consul/check_runner.h"
 #include "server/consul/dns/forwarded_queries.h"
@@ -85,7 +86,8 @@ class PortImpl final : public Port {
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
                    .http1_body_bytes = frontend::consul::kBodyBytesMax,
-                   .http_filter = FilterFor(context)},
+                   .http_filter = FilterFor(context),
+                   .browsers = BrowserPolicyOf(context.config)},
                   nullptr, &api_),
         checks_(context, api_.options(), context.config.consul->probe_networks(), shares.checks),
         monitor_(api_.options(), api_.group(), {[this] { return caught_up(); }, [this] { return Peers(); }}),

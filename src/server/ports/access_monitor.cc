@@ -1,14 +1,19 @@
 #include "server/ports/access_monitor.h"
 
 #include <algorithm>
+#include <iterator>
+#include <optional>
 #include <utility>
 
 #include "base/log.h"
 #include "base/time_units.h"
 #include "coord/auth/auth.h"
 #include "coord/znode/tree.h"
+#include "frontend/consul/rights.h"
+#include "net/ip_address.h"
 #include "node/config/admin_access.h"
 #include "node/config/consul_settings.h"
+#include "node/config/exposure.h"
 #include "node/config/reserved_ports.h"
 #include "node/config/zookeeper/settings.h"
 
@@ -21,18 +26,31 @@ using PortProtocol = coord::SpacePort::Wire;
 constexpr std::uint64_t kRefreshIntervalNs = kSecond;
 constexpr std::uint64_t kRefreshIntervalPerReplicaNs = 2 * kMillisecond;
 
+bool IsOnLoopback(const HostPort& address) {
+  const std::optional<net::IpAddress> ip = net::IpAddress::Parse(address.host);
+  const std::string host = ip ? ip->ToString() : address.host;
+  return (ip && host.starts_with("127.")) || host == "localhost" || host == "::1";
+}
+
+ListenerAccess MakeListener(const ServeConfig& config, const char* protocol, const char* protection,
+                            const HostPort& address) {
+  const bool is_local = IsOnLoopback(address) || address.host.starts_with(env::kSocketFileScheme);
+  return {protocol, protection, address.ToString(), !is_local && !config.insecure};
+}
+
 // Describes a listener for clients. `address.tls` means the TLS settings of that protocol.
 ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol_kind, const ClientAddress& address) {
   const auto make_listener = [&](const char* protocol, const char* protection) {
-    return ListenerAccess{protocol, protection, address.host_port.ToString()};
+    return MakeListener(config, protocol, protection, address.host_port);
   };
-  if (config.require_auth && protocol_kind == PortProtocol::kDns)  // Without the exemption, the port stays closed.
-    return make_listener(ListenerAccess::kDns,
-                         config.anonymous_dns ? ListenerAccess::kExempt : ListenerAccess::kCredentials);
   if (protocol_kind == PortProtocol::kDns) {
+    // Without the exemption, the port stays closed.
+    if (config.require_auth && !config.anonymous_dns)
+      return make_listener(ListenerAccess::kDns, ListenerAccess::kCredentials);
     const bool denies =
         config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.default_allow;
-    return make_listener(ListenerAccess::kDns, denies ? ListenerAccess::kAclDeny : ListenerAccess::kOpen);
+    if (denies) return make_listener(ListenerAccess::kDns, ListenerAccess::kAclDeny);
+    return make_listener(ListenerAccess::kDns, config.require_auth ? ListenerAccess::kExempt : ListenerAccess::kOpen);
   }
   if (protocol_kind == PortProtocol::kZooKeeper) {
     const zookeeper::Settings* settings = config.zookeeper.get();
@@ -53,10 +71,6 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
   if (!acls) return make_listener(protocol, ListenerAccess::kOpen);
   return make_listener(protocol,
                        config.consul->api.acl.default_allow ? ListenerAccess::kAclAllow : ListenerAccess::kAclDeny);
-}
-
-bool IsOnLoopback(const HostPort& address) {
-  return address.host.starts_with("127.") || address.host == "localhost" || address.host == "::1";
 }
 
 const char* ProtectionOfPeerPort(const ServeConfig& config) {
@@ -89,10 +103,10 @@ std::vector<ListenerAccess> ListenersOfAllSpaces(const ServeConfig& config) {
   }
   if (config.listen_admin.port != 0) {
     const char* protection = AdminServesGateway(config) ? ListenerAccess::kOpen : ListenerAccess::kMonitoring;
-    all.push_back({ListenerAccess::kAdmin, protection, config.listen_admin.ToString()});
+    all.push_back(MakeListener(config, ListenerAccess::kAdmin, protection, config.listen_admin));
   }
   if (config.listen_peer.port != 0) {
-    all.push_back({ListenerAccess::kPeer, ProtectionOfPeerPort(config), config.listen_peer.ToString()});
+    all.push_back(MakeListener(config, ListenerAccess::kPeer, ProtectionOfPeerPort(config), config.listen_peer));
   }
   return all;
 }
@@ -136,23 +150,73 @@ std::vector<ListenerAccess> ListenersOfSpace(const ServeConfig& config, const co
   const auto add = [&](PortProtocol protocol_kind, const ClientAddress& address) {
     ListenerAccess listener = DescribeListener(config, protocol_kind, address);
     listener.address.clear();
-    if (address.tls && !space.overrides.trusted_ca.empty()) {
-      // The space's CA makes a certificate required, unless the node's settings make it optional.
-      const env::TlsOptions& tls =
-          protocol_kind == PortProtocol::kZooKeeper ? config.zookeeper->auth.tls->options() : config.etcd_tls;
-      if (!config.require_auth && tls.asks != env::TlsOptions::Asks::kPolitely)
-        listener.protection = ListenerAccess::kCertificate;
-    }
+    const bool has_own_ca = space.admission() == coord::SpaceAdmission::kOwnCa;
+    if (has_own_ca && !config.require_auth && protocol_kind != PortProtocol::kDns)
+      listener.protection = ListenerAccess::kCertificate;
     kinds.insert(std::move(listener));
   };
-  for (const coord::SpacePort& port : space.ports) add(port.wire, {{}, UsesTls(config, port)});
+  for (const coord::SpacePort& port : space.ports) {
+    for (const std::string& host : ListenHosts(config, port)) add(port.wire, {{host, 1}, UsesTls(config, port)});
+  }
   for (const SpaceAddress& space_address : config.listen_spaces) {
     if (space_address.space == space.name) add(space_address.protocol, space_address.address);
   }
   return {kinds.begin(), kinds.end()};
 }
 
+void MarkGuarded(std::vector<ListenerAccess>* listeners) {
+  for (ListenerAccess& listener : *listeners) {
+    const bool serves_etcd = listener.protocol == ListenerAccess::kEtcd || listener.protocol == ListenerAccess::kAdmin;
+    if (serves_etcd && listener.protection == ListenerAccess::kOpen) listener.protection = ListenerAccess::kGuarded;
+  }
+}
+
+// Without a token of its own or a default token, DNS has the rights of the anonymous token.
+void MarkDnsWithoutToken(const ServeConfig& config, const coord::consul::Store& store,
+                         std::vector<ListenerAccess>* listeners) {
+  if (config.consul == nullptr || !config.consul->dns.token.empty() || !config.consul->api.acl.default_token.empty())
+    return;
+  if (const auto* token = store.Find<coord::consul::Token>(frontend::consul::kAnonymousToken)) {
+    const coord::consul::Grants& grants = token->grants;
+    const bool has_rights = !grants.policies.empty() || !grants.services.empty() || !grants.nodes.empty() ||
+                            !grants.templated.empty() || !token->roles.empty() || !token->legacy_rules.empty();
+    if (has_rights) return;
+  }
+
+  for (ListenerAccess& listener : *listeners) {
+    if (listener.protocol == ListenerAccess::kDns && listener.protection == ListenerAccess::kAclDeny)
+      listener.protection = ListenerAccess::kNoToken;
+  }
+}
+
 }  // namespace
+
+Status CheckMayFound(const ServeConfig& config) {
+  const bool replaces_other_server = config.uses_etcd_flags || config.uses_zoo_cfg ||
+                                     (config.consul != nullptr && config.consul->api.is_consul_server());
+  if (replaces_other_server) return Status::Ok();
+
+  std::vector<ListenerAccess> listeners = ListenersOfAllSpaces(config);
+  std::ranges::copy(ListenersOfDefault(config), std::back_inserter(listeners));
+  for (const SpaceAddress& port : config.listen_spaces)
+    listeners.push_back(DescribeListener(config, port.protocol, port.address));
+  std::string open_ports;
+  for (const ListenerAccess& listener : listeners) {
+    if (listener.is_undeclared && listener.AllowsAnonymousChanges())
+      open_ports += (open_ports.empty() ? "" : ", ") + listener.protocol + " port " + listener.address;
+  }
+  if (open_ports.empty()) return Status::Ok();
+
+  const std::string secure_way =
+      config.in_pod ? "install with TLS (docs/guide/kubernetes.md)"
+                    : "run `quorate init ADDRESS` on one machine, and the command that it prints on the others";
+  const std::string open_way = config.in_pod ? "set QUORATE_INSECURE=true. Then delete the waiting pods"
+                                             : "pass --insecure, or set QUORATE_INSECURE=true";
+  return Status::FailedPrecondition(
+      "no cluster was founded, because anyone who reaches this machine could change it (" + open_ports +
+      "). For a secure cluster, " + secure_way + ". For an open one, " + open_way +
+      (config.members.size() > 1 ? ". If the cluster exists already, start its other members first" : ""));
+}
 
 void AccessMonitor::Poll(std::uint64_t now_ns) {
   if (now_ns >= earliest_refresh_ns_ + kRefreshIntervalNs) Refresh(now_ns);
@@ -168,12 +232,25 @@ void AccessMonitor::Refresh(std::uint64_t now_ns) {
 void AccessMonitor::BuildReport() {
   coord::Machine& machine = system_group_.machine();
   report_ = {ListenersOfAllSpaces(config_), {}};
-  report_.Add({true, machine.auth().enabled(), machine.znodes().tree().HasAcls(), ListenersOfDefault(config_), {}});
+  std::vector<ListenerAccess> of_default = ListenersOfDefault(config_);
+  MarkDnsWithoutToken(config_, machine.consul().store(), &of_default);
+  if (ProtectionOfDefault(config_, machine.spaces()).guards_administration) {
+    MarkGuarded(&report_.listeners);
+    MarkGuarded(&of_default);
+  }
+  report_.Add({true, machine.auth().enabled(), machine.znodes().tree().HasAcls(), std::move(of_default), {}});
+
   for (const auto& [group, replica] : manager_.replicas().all()) {
     const coord::Space* space = machine.spaces().Find(group);
     const spaces::Replica::Stats stats = replica->stats();
     if (space == nullptr || space->phase != coord::Space::Phase::kServing || !stats.caught_up_once) continue;
-    report_.Add({false, stats.auth_enabled, stats.has_znode_acls, ListenersOfSpace(config_, *space), {space->name}});
+    const frontend::etcd::SpaceProtection protection = ProtectionOf(config_, *space);
+    report_.Add({.has_users = stats.auth_enabled,
+                 .znode_acls = stats.has_znode_acls,
+                 .listeners = ListenersOfSpace(config_, *space),
+                 .names = {space->name},
+                 .is_closed = protection.admission != coord::SpaceAdmission::kAnyone,
+                 .is_guarded = protection.guards_administration});
   }
 }
 

@@ -18,6 +18,11 @@
 
 namespace quorate::server {
 
+// Returns an error if a cluster that this node founds could be changed from other machines without credentials, unless
+// it runs with --insecure. The replacements for etcd, ZooKeeper and Consul found open clusters, as those do. Any
+// thread.
+Status CheckMayFound(const ServeConfig& config);
+
 class AccessMonitor {
  public:
   AccessMonitor(const ServeConfig& config, host::GroupHost& system_group, spaces::SpaceManager& manager)

@@ -58,7 +58,7 @@ net::ServerLimits AdminSocketLimits(const AdminSocket::Dependencies& deps) {
 
 AdminSocket::AdminSocket(const std::string& data_dir, const Dependencies& deps)
     : data_dir_(data_dir),
-      path_(data_dir),
+      path_(data_dir, deps.kind),
       reactor_(deps.reactor),
       wiring_(AdministratorWiring(deps.wiring)),
       frontend_(wiring_.backend, wiring_.executor, wiring_.random, wiring_.options),
@@ -79,9 +79,11 @@ void AdminSocket::Open() {
 }
 
 Status AdminSocket::OpenAt(const std::string& path) {
-  ::unlink(path.c_str());  // A tool that copied the directory may have turned the socket into a plain file.
+  const std::string file =
+      env::SocketPathOf(std::string(env::kSocketFileScheme) + path);  // No file, if it is abstract.
+  ::unlink(file.c_str());  // A tool that copied the directory may have turned the socket into a plain file.
   RETURN_IF_ERROR(acceptor_->Bind(std::string(env::kSocketFileScheme) + path, 0).status());
-  ::chmod(path.c_str(), S_IRUSR | S_IWUSR);
+  ::chmod(file.c_str(), S_IRUSR | S_IWUSR);
   acceptor_->Accept();
   return Status::Ok();
 }

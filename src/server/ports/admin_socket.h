@@ -32,6 +32,7 @@ class AdminSocket {
     net::HttpService& pages;
     bool serves_grpc = true;
     std::size_t connections_max = 16;
+    AdminSocketPath::Kind kind = AdminSocketPath::Kind::kFile;
   };
 
   AdminSocket(const std::string& data_dir, const Dependencies& deps);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/time_units.h"
 #include "monitor/metrics/exposition.h"
+#include "node/config/exposure.h"
 #include "node/config/secrets.h"
 #include "node/process/cores.h"
 #include "server/ports/http_policy.h"
@@ -36,6 +37,7 @@ Status PrefixWithFlag(const std::string& flag, const Status& status) {
 Status ClientEndpoints::LoadFlagFiles() {
   ASSIGN_OR_RETURN(jwt_keys_, ReadTokenKeys(config_));
   RETURN_IF_ERROR(CheckSeparateCas(config_));
+  if (config_.listed_keys) key_list_.emplace(config_);
   return CheckDatabases(config_);
 }
 
@@ -49,6 +51,7 @@ Status ClientEndpoints::Bind() {
   limits.max_streams_per_connection = config_.max_streams;
   limits.ping_min_interval_ns = config_.ping_min_interval_ns;
   limits.http_filter = EtcdPortFilter(config_);
+  limits.browsers = BrowserPolicyOf(config_);
   ASSIGN_OR_RETURN(std::shared_ptr<env::TlsContext> tls, OpenTls("", config_.etcd_tls));
   RETURN_IF_ERROR(Bind(config_.listen_etcd, "listen-etcd", limits, &fronts_.etcd, &fronts_.etcd, &etcd_listener_,
                        space_cas_.ForServerNames(config_.space_domains, tls)));
@@ -75,6 +78,8 @@ Status ClientEndpoints::Open(Dependencies deps) {
   top_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), requests_);
   history_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->journal);
   traffic_settings_.emplace(deps_->spaces.calls(), config_.name, deps_->spaces.manager(), requests_.queue);
+  if (key_list_) key_list_->Start(deps_->spaces.manager().context());
+  credentials_.emplace(deps_->spaces.calls(), config_, deps_->spaces.manager(), key_list_ ? &*key_list_ : nullptr);
   StartFrontends();
   if (serving_rules().serves_operators) RETURN_IF_ERROR(OpenZooKeeper());
   return AdmitClients();
@@ -94,11 +99,25 @@ Status ClientEndpoints::StartDrivers() {
   const std::string path = std::filesystem::absolute(config_.data_dir) / "drivers.sock";
   if (const Status opened = drivers_socket_->OpenAt(path); !opened.ok())
     return {opened.code(), "--databases: " + opened.message()};
-  drivers_.emplace(executor_, std::vector<std::string>{"--databases", config_.databases, "--endpoints",
-                                                       std::string(env::kSocketFileScheme) + path, "--name",
-                                                       config_.name, "--all-spaces"});
+  drivers_.emplace(executor_, DriversProcessOptions({"--databases", config_.databases, "--endpoints",
+                                                     std::string(env::kSocketFileScheme) + path, "--name", config_.name,
+                                                     "--all-spaces"}));
   recovery_->ExpectRecovery([this] { return drivers_ ? drivers_->problem() : ""; });
   return Status::Ok();
+}
+
+void ClientEndpoints::StartBackups() {
+  const BackupSchedule& plan = config_.backups;
+  backups_.emplace(executor_,
+                   ChildProcess::Options{
+                       .command = {OwnExecutablePath(), "snapshot", "save", "--for-node", "--all-spaces", "--data-dir",
+                                   config_.data_dir, "--to", plan.directory, "--every",
+                                   std::to_string(plan.interval_seconds), "--keep", std::to_string(plan.keep_count),
+                                   "--max-size", std::to_string(plan.bytes_max), "--keep-deleted", "7d"},
+                       .name = "quorate snapshot save",
+                       .topic = "backups",
+                       .consequence = "this node takes no backups",
+                       .reports_progress = true});
 }
 
 void ClientEndpoints::LogServing() const {
@@ -119,6 +138,10 @@ void ClientEndpoints::Poll(std::uint64_t now) {
   top_service_->Tick();
   history_service_->Tick();
   traffic_settings_->Tick();
+  credentials_->Tick();
+  const bool can_back_up =
+      serving_rules().state == coord::ServingState::kServing && deps_->host.catch_up_state().caught_up();
+  if (!backups_ && !config_.backups.directory.empty() && can_back_up) StartBackups();
   access_->Poll(now);
   health_reporter_->Poll(now);
   leaders_.See(deps_->host.group().leadership().leader.value_or(ReplicaId()));
@@ -161,8 +184,9 @@ void ClientEndpoints::AwaitDrained(std::uint64_t deadline_ns, std::function<void
   drain_timer_.Set(kDrainPollNs, [this, deadline_ns, done = std::move(done)] { AwaitDrained(deadline_ns, done); });
 }
 
-void ClientEndpoints::StopDrivers() {
+void ClientEndpoints::StopChildProcesses() {
   if (drivers_) drivers_->Stop();
+  if (backups_) backups_->Stop();
 }
 
 void ClientEndpoints::Close() {
@@ -175,6 +199,7 @@ void ClientEndpoints::Close() {
   agent_monitor_.reset();
   consul_.reset();
   drivers_.reset();
+  backups_.reset();
   if (drivers_socket_) drivers_socket_->Close();
 }
 
@@ -193,6 +218,9 @@ void ClientEndpoints::StartFrontends() {
   // A stream reports a name only with --client-cert-auth, or if a space's own CA verified the certificate.
   frontend_options.auth.certificate_names = config_.etcd_tls.enabled();
   frontend_options.auth.required = config_.require_auth;
+  frontend_options.auth.protection =
+      std::make_shared<std::atomic<frontend::etcd::SpaceProtection>>(ProtectionOfDefault(config_, machine().spaces()));
+  frontend_options.auth.backup_secret_file = config_.backup_secret_file;
   frontend_options.auth.jwt = std::move(jwt_keys_);
   frontend_options.node = &deps_->spaces.calls();
   cross_space_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->spaces.backends(),
@@ -204,8 +232,9 @@ void ClientEndpoints::StartFrontends() {
   frontend_options.requests = NewCounters(ClientProtocol::kEtcd);
   TickTraffic();
   frontend_ = std::make_unique<frontend::etcd::EtcdFrontend>(*backend_, executor_, random_, frontend_options);
-  space_endpoints_ = SpaceEndpoints::Make({config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_,
-                                           *etcd_listener_, client_tls_, traffic_, space_cas_});
+  space_endpoints_ =
+      SpaceEndpoints::Make({config_, deps_->spaces.manager(), deps_->spaces.backends(), reactor_, *etcd_listener_,
+                            client_tls_, traffic_, space_cas_, frontend_options.auth.protection});
   space_router_.emplace(*frontend_, frontend::etcd::Wiring{*backend_, executor_, random_, frontend_options},
                         space_endpoints_->registry(), nullptr, 0);
   const bool has_port = !config_.listen_etcd.empty() || !config_.listen_spaces.empty();
@@ -311,12 +340,11 @@ void ClientEndpoints::OpenAdminSocket(const frontend::etcd::Options& options) {
                                    space_endpoints_->registry(),
                                    fronts_.admin,
                                    serving_rules().serves_operators};
+  if (config_.uses_etcd_flags) socket.kind = AdminSocketPath::Kind::kAbstract;
   admin_socket_.emplace(config_.data_dir, socket);
   socket.connections_max += coord::kSpacesMax;
   if (!config_.databases.empty()) drivers_socket_.emplace(config_.data_dir, socket);
-  // RKE2 copies etcd's data directory at each start, and fails on a socket. A member with etcd's flags has an etcd
-  // port.
-  if (!config_.uses_etcd_flags) admin_socket_->Open();
+  admin_socket_->Open();
 }
 
 void ClientEndpoints::FillDiskState(health::HealthReport* report) const {

@@ -26,6 +26,7 @@
 #include "requests/request_gate.h"
 #include "server/console/console.h"
 #include "server/consul/port.h"
+#include "server/credentials/credential_service.h"
 #include "server/history/history_service.h"
 #include "server/ports/access_monitor.h"
 #include "server/ports/admin.h"
@@ -64,7 +65,7 @@ class ClientEndpoints {
     reactor_.gate = &gate_;
   }
 
-  // Reads the token keys, and checks that the --databases file is readable.
+  // Reads the token keys and the listed keys, and checks that the --databases file is readable.
   Status LoadFlagFiles();
   // Binds the etcd, admin and metrics ports. Until Open, the admin and metrics ports answer probes with the text given
   // to SetStartupStatus, and the etcd port accepts no connection.
@@ -90,7 +91,7 @@ class ClientEndpoints {
   // Stops accepting clients on all ports, and calls `done` once their requests are answered, or at `deadline_ns`.
   // Requests that wait indefinitely, such as watches, are ended at once. The metrics port keeps answering probes.
   void Drain(std::uint64_t deadline_ns, std::function<void()> done);
-  void StopDrivers();
+  void StopChildProcesses();
   void Close();  // Requires that reactors().Stop() was called.
 
  private:
@@ -109,6 +110,7 @@ class ClientEndpoints {
   void FillDiskState(health::HealthReport* report) const;
   void StartConsole(const frontend::etcd::Options& options);
   void OpenAdminSocket(const frontend::etcd::Options& options);
+  void StartBackups();
   void TickTraffic();
   std::shared_ptr<RequestCounters> NewCounters(ClientProtocol protocol);  // For a frontend of `default`.
   MetricsSources MakeMetricsSources();
@@ -128,6 +130,8 @@ class ClientEndpoints {
   std::optional<TopService> top_service_;
   std::optional<HistoryService> history_service_;
   std::optional<TrafficSettings> traffic_settings_;
+  std::optional<KeyListKeeper> key_list_;
+  std::optional<CredentialService> credentials_;
   std::optional<Dependencies> deps_;
   bool ports_are_open_ = false;  // They stay open until Drain. To close them earlier, the node restarts.
   std::optional<CrossSpaceService> cross_space_service_;
@@ -150,7 +154,8 @@ class ClientEndpoints {
   Front refusal_notice_;  // Stands in for the client port behind the admin port.
   std::unique_ptr<Admin> admin_;
   std::optional<console::Console> console_;
-  std::optional<DriversProcess> drivers_;
+  std::optional<ChildProcess> drivers_;
+  std::optional<ChildProcess> backups_;
   std::optional<ProbePort> probes_;
   struct {
     Front etcd;

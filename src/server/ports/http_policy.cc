@@ -9,7 +9,7 @@
 #include "net/http/browser_request.h"
 #include "net/http/host_header.h"
 #include "node/config/admin_access.h"
-#include "server/console/browser_policy.h"
+#include "node/config/exposure.h"
 #include "server/console/files.h"
 #include "server/routing/console_request.h"
 
@@ -35,6 +35,20 @@ net::HttpHeaderEdit RestrictOrigin(std::string origin, bool allowed) {
   };
 }
 
+// Removes the CORS headers, forbids framing, and allows scripts only from this server.
+void EditConsoleHeaders(net::HttpHeaders* headers) {
+  std::erase_if(*headers, [](const auto& header) { return header.first.starts_with("Access-Control-"); });
+  headers->emplace_back("Content-Security-Policy",
+                        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; "
+                        "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+                        "require-trusted-types-for 'script'");
+  headers->emplace_back("X-Frame-Options", "DENY");
+  headers->emplace_back("X-Content-Type-Options", "nosniff");
+  headers->emplace_back("Cross-Origin-Resource-Policy", "same-origin");
+  headers->emplace_back("Referrer-Policy", "same-origin");
+  headers->emplace_back("Cache-Control", "no-store");
+}
+
 // Returns true if --require-auth lets anyone request `target`. These pages either contain no names, or check the
 // caller's credentials themselves. Any other page is closed, including one that is added later.
 bool IsOpenPage(std::string_view target) {
@@ -44,11 +58,11 @@ bool IsOpenPage(std::string_view target) {
 }
 
 // If `gateway_refusal` is set, it answers all requests for the JSON gateway and the console. The admin port's status
-// page is an exception: it is the console's overview, and works without the gateway and under any host name.
+// page is an exception: it is the console's overview, and works without the gateway.
 net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
                                std::optional<net::HttpResponse> gateway_refusal) {
   return
-      [http = config.http, require_auth = config.require_auth, browser_policy = console::BrowserPolicy(config),
+      [http = config.http, require_auth = config.require_auth, browser_policy = BrowserPolicyOf(config),
        has_status_page, gateway_refusal = std::move(gateway_refusal)](const net::HttpRequest& request, bool encrypted) {
         const bool status_page =
             has_status_page && (request.target == "/" || request.target.starts_with(console::kFilesPath));
@@ -61,7 +75,7 @@ net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
         } else if (!has_status_page && !gateway_refusal && net::IsBrowserAtRoot(request)) {
           result.refusal = net::HttpResponse{.status = 307, .headers = {{"Location", "/console/"}}};
         } else if (for_console) {
-          result.refusal = gateway_refusal ? gateway_refusal : browser_policy.Check(request, encrypted);
+          result.refusal = gateway_refusal ? gateway_refusal : browser_policy.CheckSameOrigin(request, encrypted);
         } else if (gateway_refusal && frontend::etcd::Gateway::IsPath(request.target)) {
           result.refusal = gateway_refusal;
           // As in etcd, a browser's preflight request succeeds on every path.
@@ -73,8 +87,8 @@ net::HttpFilter MakeHttpFilter(const ServeConfig& config, bool has_status_page,
                                      "or with the console at /console/\n");
         }
         if (for_console || status_page) {
-          result.edit_headers = console::BrowserPolicy::EditHeaders;
-        } else if (!http.origins.empty()) {
+          result.edit_headers = EditConsoleHeaders;
+        } else if (!http.origins.empty() && !http.origins.contains("*")) {
           const std::string origin = HeaderOrEmpty(request, "origin");
           result.edit_headers = RestrictOrigin(origin, http.origins.contains(origin));
         }

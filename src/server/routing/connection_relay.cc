@@ -44,9 +44,16 @@ void ConnectionRelay::Accept(const std::string& space, coord::SpacePort::Wire pr
     if (deps_.require_auth && protocol == coord::SpacePort::Wire::kZooKeeper &&
         !coord::CertificateBelongsTo(connection->common_name(), space))
       return connection->Close();
-    deps_.registry.Resolve(space, [this, protocol, connection](const SpaceRegistry::ResolveResult& handle) {
-      if (connection->open())
-        handle.ok() ? RouteConnection(*connection, (*handle)->group, protocol) : connection->Close();
+    deps_.registry.Resolve(space, [this, space, protocol, connection](const SpaceRegistry::ResolveResult& handle) {
+      if (!connection->open()) return;
+      // With --require-auth, Consul's port needs a token instead. DNS has no certificates.
+      const bool needs_certificate = handle.ok() && !deps_.require_auth && protocol != coord::SpacePort::Wire::kDns &&
+                                     (*handle)->protection->load().admission == coord::SpaceAdmission::kOwnCa;
+      if (!handle.ok() || (needs_certificate && !coord::CertificateBelongsTo(connection->common_name(), space))) {
+        connection->Close();
+      } else {
+        RouteConnection(*connection, (*handle)->group, protocol);
+      }
     });
   });
 }

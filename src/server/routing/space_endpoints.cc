@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "monitor/metrics/exposition.h"
+#include "node/config/exposure.h"
 #include "node/membership/join.h"
 #include "server/routing/space_ports.h"
 
@@ -88,6 +89,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   }
 
   void OnTableChanged() override {
+    *deps_.default_protection = ProtectionOfDefault(deps_.config, context_.table());
     deps_.cas.Update(context_.table());
     registry_.Sweep();
     deps_.traffic.RemoveDeletedSpaces([this](GroupId group) {
@@ -117,7 +119,7 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   const Dependencies deps_;
   spaces::SpaceContext& context_ = deps_.manager.context();
   SpaceMetricsPage metrics_page_{deps_.manager, deps_.backends, deps_.traffic, deps_.config};
-  SpaceRegistry registry_{context_, deps_.backends, deps_.traffic, metrics_page_, deps_.config.space_domains};
+  SpaceRegistry registry_{context_, deps_.backends, deps_.traffic, metrics_page_, deps_.config};
   AdvertisedUrls advertised_urls_{deps_.config};
   SpaceServices services_{deps_.config,  deps_.manager, deps_.backends,
                           deps_.reactor, deps_.traffic, deps_.listener.limits().max_connections};

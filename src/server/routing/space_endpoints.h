@@ -31,6 +31,7 @@ class SpaceEndpoints {
     std::shared_ptr<env::TlsContext> tls;
     TrafficMeter& traffic;
     SpaceCas& cas;
+    frontend::etcd::SharedProtection default_protection;  // Kept up to date with the table of spaces.
   };
 
   static std::unique_ptr<SpaceEndpoints> Make(const Dependencies& deps);

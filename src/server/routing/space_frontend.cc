@@ -114,6 +114,7 @@ void SpaceFrontend::Init(frontend::etcd::Wiring wiring, std::shared_ptr<SpaceReg
   coord::Backend* backend = handle_ == nullptr ? &wiring.backend : handle_->access.backend.get();
   if (handle_ != nullptr) {
     wiring.options.space = handle_->group;
+    wiring.options.auth.protection = handle_->protection;
     wiring.options.requests = handle_->requests;
     wiring.options.shortcuts = &handle_->access.fast_path;
   }

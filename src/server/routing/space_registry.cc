@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "coord/space/errors.h"
+#include "node/config/exposure.h"
 #include "spaces/replicas/space_context.h"
 
 namespace quorate::server {
@@ -21,6 +23,9 @@ void SpaceRegistry::Resolve(const std::string& name, std::function<void(ResolveR
     }
     const std::shared_ptr<Handle> handle = handles_.at(*group);
     handle->last_resolved_ns = context_.now_ns();
+    const coord::Space* row = context_.table().Find(*group);
+    if (row == nullptr) return done(coord::errors::NoSuchSpace(name));
+    *handle->protection = ProtectionOf(config_, *row);
     if (backends_.ServedBy(*group)) return done(handle);
     backends_.Find(*group)->Admit({}, coord::Privilege::kNone,
                                   [handle, done](const coord::AuthResult&) { done(handle); });
@@ -33,6 +38,7 @@ void SpaceRegistry::Sweep() {
     const auto& [group, handle] = entry;
     const coord::Space* row = context_.table().Find(group);
     if (row == nullptr || row->phase > coord::Space::Phase::kServing) handle->deleted = true;
+    if (row != nullptr) *handle->protection = ProtectionOf(config_, *row);
     return handle.use_count() == 1 && now_ns >= handle->last_resolved_ns + kHandleRetentionNs;
   });
 }

@@ -55,7 +55,7 @@ SpaceRouter::SpaceRouter(frontend::etcd::EtcdFrontend& default_frontend, fronten
       passwords_(wiring_.executor, wiring_.random, wiring_.options.auth.bcrypt_cost, true),
       gateway_(
           wiring_.executor, [this](std::string_view path, net::ServerCall& call) { return Open(path, call); },
-          wiring_.options.auth.required) {
+          /*uses_certificates=*/true) {
   if (bridge == nullptr) return;
   resolve_calls_.emplace(*bridge);
   metrics_calls_.emplace(*bridge);
@@ -209,6 +209,8 @@ void SpaceRouter::OnResolved(const std::string& name, SpaceRegistry::ResolveResu
   wiring.options.space_name = name;
   wiring.options.bound = true;
   wiring.options.auth.hash_with = &passwords_;
+  wiring.options.auth.default_backend = &wiring_.backend;
+  wiring.options.auth.default_login = &default_frontend_.auth_service();
   frontends_.at(name)->Init(std::move(wiring), *std::move(resolved));
 }
 

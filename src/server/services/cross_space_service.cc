@@ -31,6 +31,7 @@ struct CrossSpaceRpc {
   NamedGroup own_space;
   bool bound_to_space = false;
   std::string certificate;
+  bool is_from_gateway = false;
   std::uint64_t reserved_bytes = 0;
   NodeCallDispatcher::Done reply;
   std::vector<NamedGroup> spaces = {};  // The spaces that the request names.
@@ -85,9 +86,10 @@ class CrossSpaceService::Impl {
       }
 
       NamedGroup own_space{row == nullptr ? std::string(coord::kDefaultSpace) : row->name, call.space};
-      (this->*handler)(request, std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{
-                                    std::move(call.context), std::move(call.origin), std::move(own_space),
-                                    call.confined, std::move(call.certificate), call.reserved_bytes, std::move(done)}));
+      (this->*handler)(request,
+                       std::make_shared<CrossSpaceRpc>(CrossSpaceRpc{
+                           std::move(call.context), std::move(call.origin), std::move(own_space), call.confined,
+                           std::move(call.certificate), call.is_from_gateway, call.reserved_bytes, std::move(done)}));
     });
   }
 
@@ -178,28 +180,50 @@ class CrossSpaceService::Impl {
     });
   }
 
+  frontend::etcd::AccessRules RulesOf(const txn::Part& part) const {
+    const coord::Space* row = manager_.context().table().Find(part.group);
+    const coord::SpaceAdmission admission = row == nullptr ? coord::SpaceAdmission::kAnyone : row->admission();
+    return {wiring_.options.auth, {.admission = admission}, part.space, frontend::etcd::Rule::kKeys};
+  }
+
   // Authorizes the parts from `index` on, and then runs `next`. The precheck and apply admit anyone to a space without
-  // users, so --require-auth is enforced first.
+  // users, so the stricter rules are enforced first.
   void AuthorizeParts(const Call& call, std::size_t index, std::function<void()> next) {
     const std::vector<txn::Part>& parts = call->transaction.parts;
-    while (index < parts.size() && !frontend::etcd::NeedsEnabledUsers(wiring_.options.auth, parts[index].credential))
-      ++index;
+    const auto privilege_of = [&](const txn::Part& part) {
+      return RulesOf(part).PrivilegeOf(part.credential, call->certificate);
+    };
+    while (index < parts.size() && privilege_of(parts[index]) == coord::Privilege::kUser) ++index;
     if (index == parts.size()) {
       return transactions_.Precheck(call->transaction,
                                     [this, call, next = std::move(next)](const Status& allowed) mutable {
                                       allowed.ok() ? ReserveResponseSpace(call, std::move(next)) : call->reply(allowed);
                                     });
     }
-    const std::shared_ptr<coord::Backend> backend = spaces_.Find(parts[index].group);
-    backend->Admit(
-        {call->transaction.deadline_ns, parts[index].credential}, coord::Privilege::kStrictUser,
-        lifetime_.Guard([this, call, index, backend, next = std::move(next)](const coord::AuthResult& result) {
-          if (result.status.ok()) {
-            AuthorizeParts(call, index + 1, next);
-          } else {
-            call->reply(result.status);
-          }
-        }));
+
+    const txn::Part& part = parts[index];
+    const std::shared_ptr<coord::Backend> backend = spaces_.Find(part.group);
+    const auto go_on = [this, call, index, backend, next = std::move(next)](const coord::AuthResult& result,
+                                                                            bool is_root_of_default) {
+      txn::Part& admitted = call->transaction.parts[index];
+      if (is_root_of_default) admitted.credential = frontend::etcd::RootCredential();
+      if (result.status.ok()) {
+        AuthorizeParts(call, index + 1, next);
+      } else {
+        call->reply(RulesOf(admitted).Explain(result));
+      }
+    };
+    frontend::etcd::AdmitOrAskDefault(*backend, {call->transaction.deadline_ns, part.credential}, privilege_of(part),
+                                      LoginOfDefaultFor(part, call->parts[static_cast<int>(index)].token()),
+                                      lifetime_.Guard(go_on));
+  }
+
+  // A part without a token of its own may have the token of the call as its credential.
+  std::optional<frontend::etcd::LoginOfDefault> LoginOfDefaultFor(const txn::Part& part, const std::string& token) {
+    if (!RulesOf(part).AdmitsRootOfDefault()) return std::nullopt;
+    if (!token.empty()) return frontend::etcd::FindLoginOfDefault(&wiring_.backend, *tokens_, token);
+    if (!std::holds_alternative<coord::TokenCredential>(part.credential)) return std::nullopt;
+    return frontend::etcd::LoginOfDefault{&wiring_.backend, part.credential};
   }
 
   void ReserveResponseSpace(const Call& call, std::function<void()> next) {
@@ -228,7 +252,7 @@ class CrossSpaceService::Impl {
     // A password takes precedence, so a caller who has logged in does not become the administrator in other spaces.
     const bool has_logged_in = !std::holds_alternative<coord::UserCredential>(call.context.who);
     if (has_logged_in && call.certificate == coord::kRootName) return {};
-    return frontend::etcd::CredentialOfCertificate(wiring_.options.auth, call.certificate, part.space);
+    return RulesOf(part).CredentialOf(call.certificate, call.is_from_gateway);
   }
 
   std::uint64_t DeadlineOf(const CrossSpaceRpc& call) const {

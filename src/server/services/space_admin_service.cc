@@ -79,6 +79,16 @@ bool IsUnfitToLead(const v1::SpaceMove& move, spaces::SpaceManager& manager) {
   return voter && !host::Reachability::Current(manager.context().peers()).ReachesMajority(voter, space->voters);
 }
 
+// A node of version 0.9.0 would serve a closed space to anyone.
+bool MayCloseSpaces(const spaces::SpaceContext& context) {
+  return context.system_group.machine().feature_level() >= coord::kAccessLevel;
+}
+
+Status CheckMayClose(const v1::SpaceRequest& request, const spaces::SpaceContext& context) {
+  if (!request.closed() || MayCloseSpaces(context)) return Status::Ok();
+  return Status::FailedPrecondition("quorate: a closed space needs feature level 13: run quorate upgrade finish");
+}
+
 bool ChangesOnlyLeaderZones(v1::SpaceRequest request) {
   if (!request.has_leader_zones()) return false;
   request.clear_name();
@@ -115,6 +125,9 @@ Result<coord::Space> SpaceAdminService::NewSpace(const v1::SpaceRequest& request
   space.name = request.name();
   space.protocol = *protocol;
   space.quota_bytes = config_.quota_bytes;
+  const spaces::SpaceContext& context = manager_.context();
+  space.needs_credentials = context.system_group.machine().auth().enabled() && MayCloseSpaces(context);
+  RETURN_IF_ERROR(CheckMayClose(request, context));
   RETURN_IF_ERROR(CheckSpaceCa(config_, request));
   RETURN_IF_ERROR(ApplySpaceSettings(request, space));
   return space;
@@ -160,6 +173,7 @@ void SpaceAdminService::Update(const v1::SpaceRequest& request, const ReplyFn& r
   if (const Status applied = ApplySpaceSettings(request, requested); !applied.ok()) return reply(applied);
   if (const Status ports_free = CheckPorts(requested); !ports_free.ok()) return reply(ports_free);
   const auto change = [this, request](coord::Space& space) {
+    RETURN_IF_ERROR(CheckMayClose(request, manager_.context()));
     RETURN_IF_ERROR(CheckLeaderZonesExist(request, table().policy()));
     if (!request.protocol().empty() && request.protocol() != consensus::ProtocolName(space.protocol)) {
       return Status::InvalidArgument("quorate: a space keeps its protocol: restore a snapshot of it into a new one");
@@ -228,6 +242,7 @@ void SpaceAdminService::Describe(const v1::SpaceRequest& request, const ReplyFn&
 void SpaceAdminService::DescribeDefault(bool serializable, const ReplyFn& reply) {
   ReplyFromReports(coord::kSystemGroup, serializable, reply, [this](const spaces::Reports& reports) {
     coord::Space settings = *NewSpace({});
+    settings.needs_credentials = false;
     settings.leader_zones = table().policy().leader_zones;
     v1::SpaceResponse response;
     *response.mutable_space() = MakeDefaultSpaceInfo(settings, manager_.repairer().nodes(), reports);

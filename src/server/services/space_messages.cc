@@ -46,6 +46,7 @@ v1::SpaceRequest MakeSettings(const coord::Space& space) {
   settings.set_nodes(absl::StrJoin(space.nodes, ","));
   if (!space.leader_zones.empty()) settings.set_leader_zones(absl::StrJoin(space.leader_zones, ","));
   settings.set_across_zones(space.distinct_zones);
+  if (space.needs_credentials) settings.set_closed(true);
   settings.set_quota_bytes(space.quota_bytes);
   settings.set_listen(FormatPorts(Wire::kEtcd, space));
   settings.set_listen_zookeeper(FormatPorts(Wire::kZooKeeper, space));
@@ -115,6 +116,7 @@ Status ApplySpaceSettings(const v1::SpaceRequest& request, coord::Space& space) 
   if (request.has_leader_zones()) RETURN_IF_ERROR(ParseLeaderZones(request.leader_zones(), &space.leader_zones));
   if (request.copies() != 0) space.replica_count = request.copies();
   if (request.has_across_zones()) space.distinct_zones = request.across_zones();
+  if (request.has_closed()) space.needs_credentials = request.closed();
   if (request.has_quota_bytes()) space.quota_bytes = request.quota_bytes();
   if (request.has_listen()) RETURN_IF_ERROR(ParsePorts(Wire::kEtcd, request.listen(), space));
   if (request.has_listen_zookeeper()) RETURN_IF_ERROR(ParsePorts(Wire::kZooKeeper, request.listen_zookeeper(), space));

@@ -8,6 +8,7 @@
 #include "env/pacer.h"
 #include "net/http/http_server.h"
 #include "net/server/listener.h"
+#include "node/config/exposure.h"
 #include "server/zookeeper/admin_commands.h"
 #include "server/zookeeper/monitor_metrics.h"
 
@@ -46,7 +47,9 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
       : info_(info),
         route_(route),
         pacer_(context.executor, context.clock),
-        listener_(context.reactor, {.max_connections = kHttpConnectionsMax}, nullptr, this) {}
+        listener_(context.reactor,
+                  {.max_connections = kHttpConnectionsMax, .browsers = BrowserPolicyOf(context.config)}, nullptr,
+                  this) {}
   ~Endpoint() override { listener_.Close(); }
 
   Status Listen(const env::HostPort& address) { return listener_.Listen(address.host, address.port).status(); }

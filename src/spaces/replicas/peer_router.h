@@ -49,7 +49,8 @@ enum class Channel : std::uint8_t {
   kTraffic = 9,
   kHistory = 10,
   kAgents = 11,
-  kCapacity = 12  // See older_notices.h.
+  kCapacity = 12,  // See older_notices.h.
+  kListedKeys = 13,
 };
 
 class ChannelListener {

@@ -103,7 +103,7 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   const Result<std::uint16_t> bound = listener.Listen(options.listen.host, options.listen.port, tls);
   if (!bound.ok()) return {bound.status().code(), "--listen: " + bound.status().message()};
   LogInfo("serving transactions on " + options.listen.ToString());
-  DriversProcess drivers(executor, options.recover_arguments);
+  ChildProcess drivers(executor, DriversProcessOptions(options.recover_arguments));
   report.ExpectRecovery([&drivers] { return drivers.problem(); });
   std::function<void()> poll_report = [&] {
     report.Refresh();

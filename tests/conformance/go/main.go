@@ -272,7 +272,7 @@ func kindOf(err error) string {
 
 func main() {
 	config := quorate.Config{
-		Endpoints: strings.Split(setting("ENDPOINTS"), ","), Space: setting("SPACE"), User: setting("USER"),
+		Endpoints: strings.Fields(strings.ReplaceAll(setting("ENDPOINTS"), ",", " ")), Space: setting("SPACE"), User: setting("USER"),
 		Password: setting("PASSWORD"), Timeout: timeout, EndRecipesOnRefusal: setting("END_ON_REFUSAL") != "",
 		Logf: func(format string, arguments ...any) { fmt.Fprintf(os.Stderr, "go: "+format+"\n", arguments...) },
 	}

@@ -16,6 +16,7 @@ from ._http import Endpoint
 from ._lock import Lock, Mutex, OnChange, thread_number
 from ._loop import Listener, call_soon, clean_up, run
 from ._once_per import OncePer
+from ._profile import read_profile
 from ._recipes import Job, Lead, Recipe, Turn, running_recipe
 from ._registration import Registration
 from ._tickets import LockOptions
@@ -39,6 +40,8 @@ class Client:
 
     Args:
         endpoints: The members, as a list or separated by commas: "host:2379" or "https://host:2379". The first request connects.
+        profile: A file from `quorate credentials create`. It supplies `tls`, and the endpoints and the space unless they are given.
+            Without it and without endpoints, the variable QUORATE_PROFILE names the file.
         space: The space to use. By default, the one that the endpoints serve.
         user: The user to log in as, with `password`. Auth tokens are renewed automatically.
         tls: The CA and the client's certificate. If it is set, endpoints without a scheme use TLS.
@@ -47,10 +50,16 @@ class Client:
         end_recipes_on_refusal: Let a refusal end lead(), once_per() and observe() also after their start.
     """
 
-    def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
-                 timeout: float = 5.0, credentials: Credentials | None = None, end_recipes_on_refusal: bool = False) -> None:
+    def __init__(self, endpoints: str | Sequence[str] = (), *, profile: str | os.PathLike[str] = "", space: str = "", user: str = "",
+                 password: str = "", tls: ssl.SSLContext | None = None, timeout: float = 5.0, credentials: Credentials | None = None,
+                 end_recipes_on_refusal: bool = False) -> None:
+        if not endpoints and not profile:
+            profile = os.environ.get("QUORATE_PROFILE", "")
+        if profile:
+            settings = read_profile(profile)
+            endpoints, space, tls = endpoints or settings.endpoints, space or settings.space, settings.tls
         if not endpoints:
-            raise ValueError("a client needs at least one endpoint")
+            raise ValueError("a client needs at least one endpoint, or a profile")
         self._endpoints = [Endpoint(address.strip(), tls) for address in (endpoints.split(",") if isinstance(endpoints, str) else endpoints)]
         self._space, self._timeout = space, timeout
         self._credentials: dict[str, tuple[str, str] | Credentials] = {space: credentials or (user, password)} if credentials or user else {}

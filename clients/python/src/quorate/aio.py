@@ -9,6 +9,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import math
+import os
 import ssl
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -222,10 +223,11 @@ class Mutex(contextlib.AsyncContextDecorator):
 class Client:
     """A client for asyncio. `blocking` is the client that it wraps; use that from a thread for transactions with databases."""
 
-    def __init__(self, endpoints: str | Sequence[str], *, space: str = "", user: str = "", password: str = "", tls: ssl.SSLContext | None = None,
-                 timeout: float = 5.0, credentials: Credentials | None = None, end_recipes_on_refusal: bool = False) -> None:
-        self.blocking = _client.Client(endpoints, space=space, user=user, password=password, tls=tls, timeout=timeout, credentials=credentials,
-                                       end_recipes_on_refusal=end_recipes_on_refusal)
+    def __init__(self, endpoints: str | Sequence[str] = (), *, profile: str | os.PathLike[str] = "", space: str = "", user: str = "",
+                 password: str = "", tls: ssl.SSLContext | None = None, timeout: float = 5.0, credentials: Credentials | None = None,
+                 end_recipes_on_refusal: bool = False) -> None:
+        self.blocking = _client.Client(endpoints, profile=profile, space=space, user=user, password=password, tls=tls, timeout=timeout,
+                                       credentials=credentials, end_recipes_on_refusal=end_recipes_on_refusal)
         self._core = self.blocking._core
 
     async def __aenter__(self) -> "Client":

@@ -42,6 +42,18 @@ Status EnableAuth(client::EtcdClient& client) {
   return enable();
 }
 
+Status AddRootAndEnableAuth(client::EtcdClient& client) {
+  etcdserverpb::AuthStatusResponse users;
+  RETURN_IF_ERROR(client.Auth("AuthStatus", etcdserverpb::AuthStatusRequest(), &users, true));
+  if (users.enabled()) return Status::Ok();
+
+  etcdserverpb::AuthUserAddRequest root;
+  root.set_name("root");
+  root.mutable_options()->set_no_password(true);
+  RETURN_IF_ERROR(ChangeAuth<etcdserverpb::AuthUserAddResponse>(client, "UserAdd", root));
+  return EnableAuth(client);
+}
+
 namespace {
 
 int Enable(const ConnectionArguments& arguments) {
@@ -76,6 +88,7 @@ void Add(CLI::App* auth, const char* name, const char* help, Action* action, int
   auto arguments = std::make_shared<ConnectionArguments>();
   CLI::App* command = auth->add_subcommand(name, help);
   AddConnectionOptions(*command, arguments.get());
+  AddDataDirOption(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
 }

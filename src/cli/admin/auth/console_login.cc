@@ -17,14 +17,6 @@ namespace {
 // The user `root` may have been created without a password, which cannot be changed later.
 constexpr char kConsoleUser[] = "console-admin";
 
-template <class Response>
-Status ChangeAuth(client::EtcdClient& client, const char* method, const google::protobuf::MessageLite& request) {
-  Response response;
-  const Status status = client.Auth(method, request, &response, false);
-  const bool exists = status.reason() == Reason::kUserExists || status.reason() == Reason::kRoleExists;
-  return exists ? Status::Ok() : status;
-}
-
 // Reads a key without credentials, as a browser would.
 Result<bool> NeedsLogin(ConnectionArguments arguments, const std::string& url) {
   arguments.endpoints = url;
@@ -64,11 +56,7 @@ Status EnableUsers(const ConnectionArguments& arguments, client::EtcdClient& cli
                 "). To go on, run `quorate user add root` and `quorate auth enable`",
             closed.reason()};
   }
-  etcdserverpb::AuthUserAddRequest root;
-  root.set_name("root");
-  root.mutable_options()->set_no_password(true);
-  RETURN_IF_ERROR(ChangeAuth<etcdserverpb::AuthUserAddResponse>(client, "UserAdd", root));
-  return EnableAuth(client);
+  return AddRootAndEnableAuth(client);
 }
 
 // Returns the user's new password. The role comes last, so that an earlier password never gains it.

@@ -132,6 +132,7 @@ RoleCommand AddRoleCommand(CLI::App* role, const char* name, const char* help, A
   auto arguments = std::make_shared<RoleArguments>();
   CLI::App* command = role->add_subcommand(name, help);
   AddConnectionOptions(*command, arguments.get());
+  AddDataDirOption(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
   return {command, arguments};

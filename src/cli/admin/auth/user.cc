@@ -155,6 +155,7 @@ UserCommand AddUserCommand(CLI::App* user, const char* name, const char* help, A
   auto arguments = std::make_shared<UserArguments>();
   CLI::App* command = user->add_subcommand(name, help);
   AddConnectionOptions(*command, arguments.get());
+  AddDataDirOption(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->callback([arguments, action, run] { *action = [arguments, run] { return run(*arguments); }; });
   return {command, arguments};

@@ -1,7 +1,11 @@
 #include "cli/admin/snapshot/backup_folder.h"
 
+#include <sys/prctl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
@@ -162,16 +166,22 @@ int RemoveOldBackups(const BackupPlan& plan, const std::string& newest_path) {
   const auto is_expired = [&expired](const auto& space) { return expired.contains(space.first); };
   std::vector<server::BackupFile> kept;
   int exit = kExitGood;
+  std::uint64_t bytes = 0;
   for (const server::BackupFile& file : std::span(newest, files->end())) {
     if (SuffixAfterBackupName(file.path) != "") continue;
+    std::error_code error;
+    const std::uint64_t size = std::filesystem::file_size(file.path, error);
+    bytes += error ? 0 : size;
+    const bool fits = plan.bytes_max == 0 || bytes <= plan.bytes_max;
+    const bool has_room = kept.empty() || (kept.size() < plan.keep_count && fits);
     if (file.series && file.series != newest->series) {
       // No later run would prune the backups that were made of a deleted space alone.
       if (!file.identity.ok() || !std::ranges::all_of(file.identity->spaces, is_expired)) continue;
     } else if (!file.identity.ok()) {
       const StatusCode code = file.identity.status().code();
       const bool is_unusable = code == StatusCode::kDataLoss || code == StatusCode::kInvalidArgument;
-      if (!is_unusable || kept.size() < plan.keep_count || file.separates_series) continue;
-    } else if (kept.size() < plan.keep_count) {
+      if (!is_unusable || has_room || file.separates_series) continue;
+    } else if (has_room) {
       kept.push_back(file);
       continue;
     } else if (file.separates_series) {
@@ -183,7 +193,6 @@ int RemoveOldBackups(const BackupPlan& plan, const std::string& newest_path) {
       kept.push_back(file);
       continue;
     }
-    std::error_code error;
     std::filesystem::remove(file.path, error);
     if (error) {
       exit = FailToRun("snapshot save", "cannot remove " + file.path + ": " + error.message());
@@ -243,11 +252,31 @@ int SaveUnderNewName(const BackupPlan& plan, const std::function<int(const std::
   return plan.program.empty() ? save(*file) : SaveThroughProgram(plan, name, save, confirm);
 }
 
+void SleepUntil(std::chrono::steady_clock::time_point end) {
+  while (Interrupted() == 0 && std::chrono::steady_clock::now() < end)
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+}
+
+// A backup from the future delays the next one by one interval at most.
+std::chrono::nanoseconds TimeUntilNextBackup(const BackupPlan& plan) {
+  const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(plan.folder);
+  if (!files.ok() || files->empty()) return {};
+  const std::chrono::nanoseconds age(std::max<std::int64_t>(env::PosixClock().WallNs() - files->front().time_ns, 0));
+  return std::chrono::seconds(plan.interval_seconds) - age;
+}
+
 }  // namespace
 
 int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save,
                 const std::function<void(const std::string& file)>& confirm) {
   CatchInterrupts();
+  if (plan.is_for_node) {
+    const pid_t parent = ::getppid();
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (::getppid() != parent) return kExitGood;
+    SleepUntil(std::chrono::steady_clock::now() + TimeUntilNextBackup(plan));
+  }
+
   const std::chrono::seconds interval(plan.interval_seconds);
   while (Interrupted() == 0) {
     const auto start = std::chrono::steady_clock::now();
@@ -258,8 +287,7 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
     if (plan.interval_seconds == 0) return exit;
     const auto next = saved == kExitGood ? start + interval
                                          : std::chrono::steady_clock::now() + std::min(interval, kBackupRetryDelay);
-    while (Interrupted() == 0 && std::chrono::steady_clock::now() < next)
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    SleepUntil(next);
   }
   return kExitGood;
 }

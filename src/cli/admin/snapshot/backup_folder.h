@@ -29,6 +29,11 @@ struct BackupPlan {
   std::optional<std::int64_t> keep_deleted_seconds = {};
   std::vector<std::string> program = {};  // Runs for each backup, unless it is empty. See RunBackupProgram.
   std::int64_t program_timeout_seconds = 3'600;
+  std::uint64_t bytes_max =
+      0;  // Lowers `keep_count`, down to one, if the backups are larger together. Zero means never.
+  // The process ends with its parent, and continues the schedule of the backups that are in the folder. A node that
+  // restarts often would otherwise displace its older backups.
+  bool is_for_node = false;
 };
 
 // Calls `save` to write each backup, and removes old backups after each success. Both `save` and SaveBackups return an

@@ -108,6 +108,11 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
               arguments.flags.name.c_str(), Hex(report.cluster.value).c_str(), arguments.flags.data_dir.c_str(),
               static_cast<long long>(report.old_revision), static_cast<long long>(report.revision));
   if (!report.spaces.empty()) std::printf("with the spaces %s\n", server::AbbreviateNames(report.spaces).c_str());
+  if (!report.listed_clients.empty()) {
+    std::printf(
+        "Credentials of these users are valid, even if they were revoked since: %s. See quorate credentials list.\n",
+        server::AbbreviateNames(report.listed_clients).c_str());
+  }
   if (report.raises_at_start)
     std::puts("The first leader raises the revision again, by its clock, except under --feature-level-max 12.");
   if (report.lock_holders != 0)

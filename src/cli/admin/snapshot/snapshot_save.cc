@@ -23,6 +23,7 @@
 #include "cli/common/rebuild_output.h"
 #include "client/error_reasons.h"
 #include "coord/space/rows.h"
+#include "env/posix/text_file.h"
 #include "host/snapshot_check.h"
 #include "replica/snapshot_file.h"
 #include "store/engine.h"
@@ -46,6 +47,7 @@ struct SaveArguments {
   BackupPlan plan;
   bool all_spaces = false;
   std::string ignore;
+  std::string backup_secret_file;
   std::string scratch = "/tmp";
   bool allow_inconsistent = false;
   bool accept_loss = false;
@@ -264,6 +266,11 @@ int Save(SaveArguments arguments, const std::vector<std::string>& tail) {
   }
   if (arguments.file.empty() == arguments.plan.folder.empty())
     return FailToRun("snapshot save", "say where to: FILE, or --to FOLDER");
+  if (!arguments.backup_secret_file.empty()) {
+    const Result<std::string> secret = env::ReadTokenFile(arguments.backup_secret_file);
+    if (!secret.ok()) return FailToRun("snapshot save", secret.status().message());
+    arguments.connection.backup_secret = *secret;
+  }
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments.connection);
   if (!client.ok()) return FailToRun("snapshot save", client.status().message());
   if (arguments.file.empty()) {
@@ -314,6 +321,10 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
                                        "number of newest snapshots to keep; older ones are deleted (default: keep all)")
                           ->check(CLI::Range(1, 1'000'000))
                           ->needs(to);
+  save->add_option("--max-size", saving->plan.bytes_max,
+                   "keep fewer snapshots if together they exceed this size; the newest is always kept")
+      ->needs(keep);
+  save->add_flag("--for-node", saving->plan.is_for_node)->group("");
   save->add_option("--keep-deleted", saving->plan.keep_deleted_seconds,
                    "delete the last backup of a deleted space once it is this old, like 30d (default: keep it)")
       ->check(CLI::Range(0, 3'660 * 86'400))
@@ -332,6 +343,8 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
   save->add_option("--scratch", saving->scratch, "temporary directory for several spaces to standard output")
       ->envname("TMPDIR")
       ->capture_default_str();
+  save->add_option("--backup-secret-file", saving->backup_secret_file, "file with the secret that the nodes have too")
+      ->envname("QUORATE_BACKUP_SECRET_FILE");
   AddEndpointOptions(*save, &saving->connection);
   AddDataDirOption(*save, &saving->connection);
   save->add_option("--timeout", saving->connection.timeout_seconds, "fail if no data arrives for this long")

@@ -264,7 +264,11 @@ class BackupCommand {
   Status RestoreAs(const std::string& name, RestoreSource source, SpacesClient& spaces, bool replace) const {
     if (source.settings.name() != name) {
       ClearPorts(&source.settings);
-      source.settings.clear_trusted_ca();  // The original's certificates must not count in another space.
+      // The original's certificates must not count in another space, and strangers must not get the original's data.
+      if (!source.settings.trusted_ca().empty()) source.settings.set_closed(true);
+      source.settings.clear_trusted_ca();
+    } else {
+      source.settings.set_closed(source.settings.closed());  // An open space stays open, for its clients.
     }
     const v1::SpaceRequest& requested = arguments_.settings;
     const Result<v1::SpaceInfo> existing = spaces.Describe(name);
@@ -277,6 +281,7 @@ class BackupCommand {
             "the restored space keeps the ports of the space that it replaces: change them with quorate space update");
       }
       source.settings = existing->settings();
+      source.settings.set_closed(source.settings.closed());
     } else if (existing.status().code() != StatusCode::kNotFound) {
       return existing.status();
     }

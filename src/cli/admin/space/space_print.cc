@@ -94,6 +94,7 @@ std::string SpaceText(const v1::SpaceInfo& space) {
     add("locks", std::to_string(space.contents().locks()));
   }
   add("compaction", CompactionText(settings));
+  add("closed", settings.closed() ? "yes" : "");
   add("trusted CA", TrustedCaText(space));
   Table replicas({"NODE", "ROLE", "APPLIED", ""});
   for (const auto& replica : space.copies()) {

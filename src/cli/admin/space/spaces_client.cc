@@ -155,6 +155,9 @@ void AddSettingsOptions(CLI::App& command, v1::SpaceRequest* request) {
   command.get_option("--auto-compaction-retention")->type_name(kRetentionType);
   add_string_option("--auto-compaction-mode", &v1::SpaceRequest::mutable_auto_compaction_mode,
                     "periodic, or revision if the retention is a number of revisions");
+  command.add_flag_function(
+      "--closed,!--open", [request](std::int64_t times) { request->set_closed(times > 0); },
+      "admit only root until the space has users, or admit anyone (default: closed if default has users)");
   add_string_option("--trusted-ca-file", &v1::SpaceRequest::mutable_trusted_ca,
                     "PEM CA whose client certificates count only in this space, with plain user names; '' for none");
   command.get_option("--trusted-ca-file")->transform(CLI::Validator(ReplacePathWithCertificates, ""));

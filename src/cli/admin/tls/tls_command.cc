@@ -7,7 +7,6 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -15,7 +14,7 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
-#include "toolkit/certificate_authority.h"
+#include "node/credentials/certificate_authority.h"
 #include "toolkit/connection.h"
 #include "toolkit/output.h"
 
@@ -23,8 +22,12 @@ namespace quorate::cli {
 namespace tls {
 namespace {
 
+using server::CertificateAuthority;
+using server::IsIpAddress;
+using server::IsValidHost;
+using server::KeyPairPem;
+
 constexpr int kCaDays = 3'650;
-constexpr std::size_t kCommonNameBytesMax = 64;  // RFC 5280.
 
 struct TlsArguments {
   std::string directory = "quorate.tls";
@@ -85,13 +88,9 @@ void AddKeyPairWithStore(const std::string& stem, const KeyPairPem& pair, NewFil
   files->push_back({stem + ".pem", pair.key + pair.certificate, true});
 }
 
-// The name becomes a file name and a certificate's common name.
 Status CheckName(const std::string& name) {
-  const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || std::strchr("._-@", c) != nullptr; };
-  if (!name.empty() && name.size() <= kCommonNameBytesMax && name[0] != '.' && std::ranges::all_of(name, is_plain))
-    return {};
-  return Status::InvalidArgument("\"" + Printable(name) +
-                                 "\" is not a name of 1 to 64 letters, digits, '.', '_', '-' or '@'");
+  const Status valid = server::CheckCommonName(name);
+  return valid.ok() ? valid : Status::InvalidArgument("\"" + Printable(name) + "\": " + valid.message());
 }
 
 Result<CertificateAuthority> LoadCa(const TlsArguments& arguments, const std::string& name) {
@@ -151,7 +150,7 @@ Status InitCas(const TlsArguments& arguments) {
   std::fflush(stdout);
   std::fputs(
       "Copy each folder below members/ to its machine, and keep the CA keys off those machines. "
-      "Start each member with --require-auth --tls-dir FOLDER (docs/guide/security.md).\n",
+      "Start each member with --require-auth --tls-dir FOLDER (docs/guide/own-ca.md).\n",
       stderr);
   return Status::Ok();
 }

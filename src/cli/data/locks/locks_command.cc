@@ -216,6 +216,7 @@ struct LocksCommands {
     // command could overwrite a flag of this one.
     const auto connection = std::make_shared<ConnectionArguments>();
     AddConnectionOptions(*command, connection.get());
+    if (name.ends_with("guard")) AddDataDirOption(*command, connection.get());  // Guards may need root.
     command->callback([action_out = action, args = arguments, connection, name, run] {
       static_cast<ConnectionArguments&>(*args) = *connection;
       args->command = "locks " + name;

@@ -16,7 +16,8 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::string_view kEtcdEnvPrefix = "ETCD_";
-constexpr std::array<std::string_view, 18> kQuorateOnlyFlags{"protocol",
+constexpr std::array<std::string_view, 19> kQuorateOnlyFlags{"protocol",
+                                                             "insecure",
                                                              "memory",
                                                              "snapshot-rate",
                                                              "log-retention",

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/sha256.h"
+#include "env/posix/text_file.h"
 #include "frontend/etcd/calls/unary_call.h"
 #include "frontend/etcd/common/errors.h"
 #include "requests/request.h"
@@ -16,22 +18,17 @@ namespace {
 
 constexpr std::size_t kHeldBytesMax = 2 << 20;  // of a call that waits: as much as one message may have
 
-// A stream's requests are judged one by one.
-coord::Privilege RightOf(Rule rule) {
-  if (rule == Rule::kAnyone) return coord::Privilege::kNameOnly;
-  if (rule == Rule::kStream) return coord::Privilege::kNone;
-  return rule == Rule::kUser || rule == Rule::kKeys ? coord::Privilege::kUser : coord::Privilege::kAdmin;
-}
-
-coord::Privilege StrictRightOf(Rule rule) {
-  if (rule == Rule::kAnyone) return coord::Privilege::kNameOnly;
-  return rule == Rule::kAdmin ? coord::Privilege::kStrictAdmin : coord::Privilege::kStrictUser;
+std::optional<std::string> TokenOfCall(const net::ServerCall& call) {
+  constexpr std::string_view kBearer = "Bearer ";
+  std::optional<std::string> token = call.metadata("token");
+  if (!token) token = call.metadata("authorization");
+  if (token && token->starts_with(kBearer)) token->erase(0, kBearer.size());
+  return token;
 }
 
 // A call until it is admitted: what the client says meanwhile is held back.
 struct Admission {
-  Admission(std::shared_ptr<CallAuth> who_in, AuthGate::Open open_in, net::ServerCall& call_in)
-      : who(std::move(who_in)), open(std::move(open_in)), call(&call_in) {}
+  Admission(AuthGate::Open open_in, net::ServerCall& call_in) : open(std::move(open_in)), call(&call_in) {}
 
   void Answer(const Status& may) {
     if (call == nullptr || handler != nullptr) return;
@@ -46,7 +43,7 @@ struct Admission {
     }
   }
 
-  const std::shared_ptr<CallAuth> who;
+  std::shared_ptr<CallAuth> who;
   const AuthGate::Open open;
   net::ServerCall* call;  // null once it is over
   std::unique_ptr<net::CallHandler> handler;
@@ -112,47 +109,96 @@ class AuthGate::PendingWrites {
 AuthGate::AuthGate(const Wiring& wiring, TokenProvider& tokens)
     : wiring_(wiring), tokens_(tokens), pending_writes_(std::make_shared<PendingWrites>()) {}
 
-std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open) {
+std::unique_ptr<net::CallHandler> AuthGate::Pass(Rule rule, bool is_backup, bool auth_enabled, net::ServerCall& call,
+                                                 Open open) {
+  SpaceProtection protection = wiring_.options.auth.CurrentProtection();
+  if (is_backup && protection.guards_administration && HasBackupSecret(call)) protection.guards_administration = false;
+  const AccessRules rules = RulesFor(rule, protection);
   std::shared_ptr<CallAuth> who;
-  if (rule != Rule::kAnyone || auth_enabled) who = Identify(call);
-  if (who == nullptr && (!(auth_enabled || wiring_.options.auth.required) || rule == Rule::kAnyone)) {
+  if (rule != Rule::kAnyone || auth_enabled) who = Identify(call, rules);
+  if (who == nullptr && (!(auth_enabled || rules.is_strict()) || rule == Rule::kAnyone)) {
     return open(call, rule == Rule::kStream ? std::make_shared<CallAuth>() : nullptr);
   }
-  if (who == nullptr) who = std::make_shared<CallAuth>();
-  coord::RequestContext context;
-  context.deadline_ns = call.deadline_ns();
-  context.who = who->GetCredential();
-  auto admission = std::make_shared<Admission>(rule == Rule::kAnyone ? nullptr : std::move(who), std::move(open), call);
-  const coord::Privilege right =
-      NeedsEnabledUsers(wiring_.options.auth, context.who) ? StrictRightOf(rule) : RightOf(rule);
+
+  auto admission = std::make_shared<Admission>(std::move(open), call);
   const requests::Request* const described = call.request();
   const bool is_write = described != nullptr && described->active() && described->Has(requests::kWrite);
   const requests::Client* const writer = is_write ? &described->client() : nullptr;
   if (is_write) pending_writes_->Add(writer, admission);
-  wiring_.backend.Admit(context, right, [admission, rule, writer, writes = pending_writes_](coord::AuthResult result) {
+  const auto on_verdict = [admission, rule, writer, writes = pending_writes_](coord::AuthResult result,
+                                                                              std::shared_ptr<CallAuth> caller) {
     requests::Request* const request = admission->call == nullptr ? nullptr : admission->call->request();
     if (request != nullptr) request->caller = std::move(result.user);
+    if (rule != Rule::kAnyone) admission->who = std::move(caller);
     admission->verdict = rule == Rule::kAnyone ? Status() : result.status;
     if (writer != nullptr) {
       writes->Resume(writer);
     } else {
       admission->Answer(*admission->verdict);
     }
-  });
+  };
+  const bool admits_backup_role = is_backup && auth_enabled && wiring_.options.space == coord::kSystemGroup;
+  Authorize(call, rule, protection, admits_backup_role, std::move(who), on_verdict);
   if (admission->handler != nullptr) return std::move(admission->handler);
   return std::make_unique<WaitingHandler>(std::move(admission));
 }
 
-// A token decides, good or not; without one, the certificate.
+void AuthGate::CheckAdministration(const net::ServerCall& call, std::function<void(const Status&)> done) {
+  const SpaceProtection protection = wiring_.options.auth.CurrentProtection();
+  // With users, the permissions for the request itself decide.
+  if (!protection.guards_administration || wiring_.backend.cluster().auth_enabled) {
+    done(Status::Ok());
+    return;
+  }
+  Authorize(call, Rule::kAdmin, protection, /*admits_backup_role=*/false,
+            Identify(call, RulesFor(Rule::kAdmin, protection)),
+            [done = std::move(done)](const coord::AuthResult& result, const auto&) { done(result.status); });
+}
+
+void AuthGate::Authorize(const net::ServerCall& call, Rule rule, SpaceProtection protection, bool admits_backup_role,
+                         std::shared_ptr<CallAuth> who, Verdict done) {
+  if (who == nullptr) who = std::make_shared<CallAuth>();
+  const AccessRules rules = RulesFor(rule, protection);
+  const coord::RequestContext context{.deadline_ns = call.deadline_ns(), .who = who->GetCredential()};
+  const bool needs_name = protection.admission == coord::SpaceAdmission::kOwnCa && !call.metadata(kForwardedMetadata);
+  const coord::Privilege privilege = admits_backup_role
+                                         ? coord::Privilege::kBackup
+                                         : rules.PrivilegeOf(context.who, needs_name ? call.certificate_name() : "");
+
+  std::optional<LoginOfDefault> fallback;
+  if (const std::optional<std::string> token = rules.AdmitsRootOfDefault() ? TokenOfCall(call) : std::nullopt)
+    fallback = FindLoginOfDefault(wiring_.options.auth.default_backend, tokens_, *token);
+  AdmitOrAskDefault(
+      wiring_.backend, context, privilege, std::move(fallback),
+      [rules, who = std::move(who), done = std::move(done)](coord::AuthResult result, bool is_root_of_default) {
+        result.status = rules.Explain(result);
+        done(std::move(result), is_root_of_default ? std::make_shared<CallAuth>(RootCredential()) : who);
+      });
+}
+
+AccessRules AuthGate::RulesFor(Rule rule, SpaceProtection protection) const {
+  return {wiring_.options.auth, protection, wiring_.options.space_name, rule};
+}
+
+// The file is read each time, because Kubernetes replaces it in a running pod.
+bool AuthGate::HasBackupSecret(const net::ServerCall& call) const {
+  const std::optional<std::string> presented = call.metadata(kBackupSecretMetadata);
+  if (!presented || wiring_.options.auth.backup_secret_file.empty()) return false;
+  const Result<std::string> secret = env::ReadTokenFile(wiring_.options.auth.backup_secret_file);
+  return secret.ok() && Sha256::Of(*secret) == Sha256::Of(*presented);  // The time of the comparison reveals nothing.
+}
+
 std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call) const {
-  constexpr std::string_view kBearer = "Bearer ";
-  std::optional<std::string> token = call.metadata("token");
-  if (!token) token = call.metadata("authorization");
-  if (token && token->starts_with(kBearer)) token->erase(0, kBearer.size());
-  if (token) return std::make_shared<CallAuth>(tokens_, *std::move(token));
-  const AuthOptions& options = wiring_.options.auth;
-  if (!options.certificate_names || (options.required && call.metadata(kForwardedMetadata))) return nullptr;
-  coord::Credential user = CredentialOfCertificate(options, call.certificate_name(), wiring_.options.space_name);
+  return Identify(call, RulesFor(Rule::kKeys, wiring_.options.auth.CurrentProtection()));
+}
+
+// A token decides, good or not; without one, the certificate.
+std::shared_ptr<CallAuth> AuthGate::Identify(const net::ServerCall& call, const AccessRules& rules) const {
+  if (std::optional<std::string> token = TokenOfCall(call))
+    return std::make_shared<CallAuth>(tokens_, *std::move(token));
+  if (rules.is_strict() ? call.metadata(kForwardedMetadata).has_value() : !wiring_.options.auth.certificate_names)
+    return nullptr;
+  coord::Credential user = rules.CredentialOf(call.certificate_name(), call.metadata(kGatewayMetadata).has_value());
   if (!std::holds_alternative<coord::UserCredential>(user)) return nullptr;
   return std::make_shared<CallAuth>(std::move(user));
 }

@@ -7,14 +7,14 @@
 // Invariant: a refusal for what this member knows is final only behind a read barrier (Backend::Admit). So whoever was
 // just let in by another member is not turned away by one that has not heard of it.
 //
-// With AuthOptions::required, a space without users admits only the administrator's certificate, and a stream needs a
-// user when it opens.
+// access_rules.h says what the settings of the node and the space demand beyond that.
 #pragma once
 
 #include <functional>
 #include <memory>
 
 #include "base/result.h"
+#include "frontend/etcd/auth/access_rules.h"
 #include "frontend/etcd/common/call_auth.h"
 #include "frontend/etcd/common/token_provider.h"
 #include "frontend/etcd/common/wiring.h"
@@ -22,14 +22,8 @@
 
 namespace quorate::frontend::etcd {
 
-// Who may call a method. Each method has its rule in rpc_methods.cc.
-enum class Rule {
-  kAdmin,   // who has the role root
-  kAnyone,  // with a token or without
-  kUser,    // whoever is known; some of these look closer themselves
-  kKeys,    // whoever is known, and has the permissions for the keys
-  kStream,  // each of its requests is judged, by the stream
-};
+// A backup presents the secret of --backup-secret-file with this metadata.
+inline constexpr char kBackupSecretMetadata[] = "quorate-backup-secret";
 
 class AuthGate {
  public:
@@ -39,11 +33,23 @@ class AuthGate {
 
   // The handler that `open` makes, now or once it is certain that the call may be made, or one that refuses it.
   // `auth_enabled`: as far as this member knows; the group has the last word.
-  std::unique_ptr<net::CallHandler> Pass(Rule rule, bool auth_enabled, net::ServerCall& call, Open open);
+  // `is_backup`: the method only reads what a backup holds.
+  std::unique_ptr<net::CallHandler> Pass(Rule rule, bool is_backup, bool auth_enabled, net::ServerCall& call,
+                                         Open open);
+  // For a method that is administration only with some requests. Calls `done` with OK if the call passes the guard on
+  // administration, possibly before it returns.
+  void CheckAdministration(const net::ServerCall& call, std::function<void(const Status&)> done);
   std::shared_ptr<CallAuth> Identify(const net::ServerCall& call) const;  // null: nobody
 
  private:
   class PendingWrites;
+  using Verdict = std::function<void(coord::AuthResult result, std::shared_ptr<CallAuth> who)>;
+
+  AccessRules RulesFor(Rule rule, SpaceProtection protection) const;
+  bool HasBackupSecret(const net::ServerCall& call) const;
+  std::shared_ptr<CallAuth> Identify(const net::ServerCall& call, const AccessRules& rules) const;
+  void Authorize(const net::ServerCall& call, Rule rule, SpaceProtection protection, bool admits_backup_role,
+                 std::shared_ptr<CallAuth> who, Verdict done);
 
   const Wiring& wiring_;
   TokenProvider& tokens_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "coord/errors.h"
+#include "frontend/etcd/auth/access_rules.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 
@@ -15,7 +16,7 @@ constexpr int kAttemptsMax = 10;
 // If a client is told that authentication is not enabled, it goes on without a login. Under --require-auth, it would
 // then act as the owner of its certificate, who may be root.
 Status LoginFailure(const Status& cause, const std::string& name, const AuthOptions& options) {
-  if (cause.reason() != Reason::kAuthNotEnabled || !options.required || name == coord::kRootName) return cause;
+  if (!options.required || name == coord::kRootName) return cause;
   return {
       StatusCode::kPermissionDenied,
       "quorate: permission denied: users are not enabled in this space, so only root can use it, with its certificate"};
@@ -86,44 +87,57 @@ void AuthService::AuthStatus(std::string_view message, const Reply& reply) {
 // A client that was given a user name tries this first, and goes on without a token when auth is off.
 void AuthService::Authenticate(std::string_view message, const Reply& reply) {
   etcdserverpb::AuthenticateRequest wire;
-  if (ParseRequest(message, &wire, reply)) ShowPassword(wire.name(), wire.password(), 1, reply);
+  if (ParseRequest(message, &wire, reply)) ShowPassword({wire.name(), wire.password(), reply});
 }
 
-void AuthService::ShowPassword(const std::string& name, const std::string& password, int attempt, const Reply& reply) {
-  WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, [this, reply, name, password, attempt] {
-    if (!reply.live()) return;
-    wiring_.backend.Read(reply.context(), coord::PasswordQuery{name},
-                         [this, reply, name, password, attempt](const Result<coord::Answer>& read) {
-                           if (!reply.live()) return;
-                           if (!read.ok()) return reply.Fail(LoginFailure(read.status(), name, wiring_.options.auth));
-                           const auto& known = std::get<coord::PasswordInfo>(read->body);
-                           if (known.user && known.user->no_password) return reply.Fail(UserWithoutPassword());
-                           passwords_.Check(password, known.user ? known.user->password_hash : std::string(),
-                                            [this, reply, name, password, attempt,
-                                             revision = known.auth_revision](const Result<bool>& right) {
-                                              if (!reply.live()) return;
-                                              if (!right.ok()) return reply.Fail(right.status());
-                                              if (!*right) return reply.Fail(coord::errors::AuthFailed());
-                                              GiveToken(name, password, revision, attempt, reply);
-                                            });
-                         });
+void AuthService::ShowPassword(const Login& login) {
+  const auto check = [this, login](const Result<coord::Answer>& read) {
+    if (!login.reply.live()) return;
+    if (read.status().reason() == Reason::kAuthNotEnabled) return OnUsersDisabled(login, read.status());
+    if (!read.ok()) return login.Fail(read.status());
+
+    const auto& known = std::get<coord::PasswordInfo>(read->body);
+    if (known.user && known.user->no_password) return login.Fail(UserWithoutPassword());
+    passwords_.Check(login.password, known.user ? known.user->password_hash : std::string(),
+                     [this, login, revision = known.auth_revision](const Result<bool>& right) {
+                       if (!login.reply.live()) return;
+                       if (!right.ok()) return login.Fail(right.status());
+                       if (!*right) return login.Fail(coord::errors::AuthFailed());
+                       GiveToken(login, revision);
+                     });
+  };
+  WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, login.reply, [this, login, check] {
+    if (login.reply.live()) wiring_.backend.Read(login.reply.context(), coord::PasswordQuery{login.name}, check);
   });
 }
 
-void AuthService::GiveToken(const std::string& name, const std::string& password, std::uint64_t checked_at, int attempt,
-                            const Reply& reply) {
-  tokens_.Assign(reply.context(), name, checked_at,
-                 [this, reply, name, password, attempt](const Result<std::string>& token) {
-                   if (!reply.live()) return;
-                   if (token.status().reason() == Reason::kAuthRevisionOld && attempt < kAttemptsMax) {
-                     return ShowPassword(name, password, attempt + 1, reply);
-                   }
-                   if (!token.ok()) return reply.Fail(token.status());
-                   etcdserverpb::AuthenticateResponse answer;
-                   FillHeader(wiring_.backend, wiring_.backend.cluster().revision, answer.mutable_header());
-                   answer.set_token(*token);
-                   reply.Send(answer);
-                 });
+// Root of `default` must be able to log in to a protected space, in order to give the space its first users.
+void AuthService::OnUsersDisabled(Login login, const Status& cause) {
+  const AuthOptions& options = wiring_.options.auth;
+  const Status refusal = LoginFailure(cause, login.name, options);
+  const AccessRules rules(options, options.CurrentProtection(), wiring_.options.space_name, Rule::kAdmin);
+  if (options.default_login == nullptr || !rules.AdmitsRootOfDefault()) {
+    login.Fail(refusal);
+    return;
+  }
+  login.refusal = refusal;
+  options.default_login->ShowPassword(login);
+}
+
+void AuthService::GiveToken(const Login& login, std::uint64_t checked_at) {
+  tokens_.Assign(login.reply.context(), login.name, checked_at, [this, login](const Result<std::string>& token) {
+    if (!login.reply.live()) return;
+    if (token.status().reason() == Reason::kAuthRevisionOld && login.attempt < kAttemptsMax) {
+      Login again = login;
+      ++again.attempt;
+      return ShowPassword(again);
+    }
+    if (!token.ok()) return login.Fail(token.status());
+    etcdserverpb::AuthenticateResponse answer;
+    FillHeader(wiring_.backend, wiring_.backend.cluster().revision, answer.mutable_header());
+    answer.set_token(*token);
+    login.reply.Send(answer);
+  });
 }
 
 void AuthService::UserAdd(std::string_view message, const Reply& reply) {

@@ -4,6 +4,7 @@
 // RoleGet it leaves the rest to these.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -41,14 +42,24 @@ class AuthService {
   void RoleRevokePermission(std::string_view message, const Reply& reply);
 
  private:
+  struct Login {
+    void Fail(const Status& cause) const { reply.Fail(refusal.value_or(cause)); }
+
+    std::string name;
+    std::string password;
+    Reply reply;
+    int attempt = 1;
+    std::optional<Status> refusal = {};  // Set if a space has passed the login on to `default`. It hides any failure.
+  };
+
   template <class Answer>
   void Change(coord::CommandBody body, const Reply& reply);
   // Answers with what the query gives, which `fill` writes into the message.
   template <class Answer, class Body, class Fill>
   void Read(coord::Query query, const Reply& reply, Fill fill);
-  void ShowPassword(const std::string& name, const std::string& password, int attempt, const Reply& reply);
-  void GiveToken(const std::string& name, const std::string& password, std::uint64_t checked_at, int attempt,
-                 const Reply& reply);
+  void ShowPassword(const Login& login);
+  void OnUsersDisabled(Login login, const Status& cause);
+  void GiveToken(const Login& login, std::uint64_t checked_at);
   // Calls `use` with the hash; fails the call for a password that cannot be one.
   template <class Use>
   void Hash(const std::string& password, const Reply& reply, Use use);

@@ -4,6 +4,7 @@
 
 #include "base/reason.h"
 #include "frontend/etcd/calls/fence_metadata.h"
+#include "frontend/etcd/common/call_auth.h"
 #include "frontend/etcd/common/errors.h"
 
 namespace quorate::frontend::etcd {
@@ -14,6 +15,7 @@ Caller::Caller(const net::ServerCall& call) : certificate_name_(call.certificate
   };
   keep("token");
   keep("authorization");
+  keep(kGatewayMetadata);
   for (const std::string_view name : kFenceMetadata) keep(name);
 }
 

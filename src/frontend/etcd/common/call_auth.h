@@ -9,31 +9,18 @@
 #include <utility>
 #include <variant>
 
-#include "coord/auth/certificate_scope.h"
 #include "coord/auth/credential.h"
 #include "frontend/etcd/common/token_provider.h"
 #include "frontend/etcd/common/wiring.h"
 
 namespace quorate::frontend::etcd {
 
-// `quorate dtx serve` sets this metadata when it forwards a client's call. Under --require-auth, the certificate of the
-// connection then identifies nobody, because it is not the client's.
+// `quorate dtx serve` sets this metadata when it forwards a client's call. In a strict call (auth/access_rules.h),
+// the certificate of the connection then identifies nobody, because it is not the client's.
 inline constexpr char kForwardedMetadata[] = "quorate-forwarded";
 
-// Returns the credential that a client certificate gives in a space. It is anonymous if the name is of another space.
-inline coord::Credential CredentialOfCertificate(const AuthOptions& options, std::string_view common_name,
-                                                 std::string_view space) {
-  const bool administrator = options.required && coord::IsAdministrator(common_name, space);
-  const std::string_view user = administrator ? coord::kRootName : coord::UserOfCertificate(common_name, space);
-  return user.empty() ? coord::Credential() : coord::UserCredential{std::string(user)};
-}
-
-// Returns true if --require-auth is set, and `credential` is valid only in a space whose users are enabled. That holds
-// for every credential except the administrator's certificate.
-inline bool NeedsEnabledUsers(const AuthOptions& options, const coord::Credential& credential) {
-  const auto* certificate = std::get_if<coord::UserCredential>(&credential);
-  return options.required && (certificate == nullptr || certificate->name != coord::kRootName);
-}
+// The JSON gateway sets this metadata on all its calls.
+inline constexpr char kGatewayMetadata[] = "quorate-gateway";
 
 class CallAuth {
  public:

@@ -24,9 +24,10 @@ struct NodeCall {
   std::string request;
   coord::RequestContext context;
   coord::Origin origin;
-  GroupId space;                     // The space in which the RPC arrived, and in which its token is valid.
-  bool confined = false;             // If set, the call may reach no other space.
-  std::string certificate;           // The client certificate's common name, if certificates identify users.
+  GroupId space;            // The space in which the RPC arrived, and in which its token is valid.
+  bool confined = false;    // If set, the call may reach no other space.
+  std::string certificate;  // The client certificate's common name.
+  bool is_from_gateway = false;
   std::uint64_t reserved_bytes = 0;  // Reserved on the connection for the response.
 };
 

@@ -39,6 +39,11 @@ enum class NodeMethod : std::uint8_t {
   kSetLogLevel,
   // quorate.v1.Journal
   kHistory,
+  // quorate.v1.Credentials
+  kCreateCredential,
+  kListCredentials,
+  kRevokeCredentials,
+  kJoinCluster,
 };
 
 }  // namespace quorate::frontend::etcd

@@ -13,6 +13,7 @@
 
 #include "base/etcd_version.h"
 #include "coord/backend.h"
+#include "coord/space/types.h"
 #include "env/executor.h"
 #include "env/random.h"
 #include "frontend/etcd/common/passwords.h"
@@ -21,18 +22,34 @@
 
 namespace quorate::frontend::etcd {
 
+class AuthService;
 class JwtKeys;
 class NodeBackend;
+
+// What the settings of a space demand beyond etcd's rules. See auth/access_rules.h.
+struct alignas(4) SpaceProtection {
+  coord::SpaceAdmission admission = coord::SpaceAdmission::kAnyone;
+  bool guards_administration = false;
+  bool has_guarded_data = false;  // The space itself serves ZooKeeper's clients, or Consul's with ACLs.
+};
+using SharedProtection = std::shared_ptr<std::atomic<SpaceProtection>>;  // The main thread updates it.
 
 struct AuthOptions {
   std::shared_ptr<const JwtKeys> jwt;  // null: simple tokens
   std::function<std::int64_t()> wall_seconds = [] { return std::int64_t{std::time(nullptr)}; };
   int bcrypt_cost = kBcryptCostDefault;
-  std::uint64_t token_ttl_ms = 300'000;  // of a simple token, after its last use
-  bool certificate_names = false;        // who has a client certificate is the user of its common name
-  bool required = false;                 // --require-auth; see AuthGate
-  bool hash_apart = true;                // false: passwords are hashed inside the calls, for tests
-  Passwords* hash_with = nullptr;        // on whose thread; null: on one of its own
+  std::uint64_t token_ttl_ms = 300'000;   // of a simple token, after its last use
+  bool certificate_names = false;         // who has a client certificate is the user of its common name
+  bool required = false;                  // --require-auth; see AuthGate
+  bool hash_apart = true;                 // false: passwords are hashed inside the calls, for tests
+  Passwords* hash_with = nullptr;         // on whose thread; null: on one of its own
+  SharedProtection protection = nullptr;  // Null means none.
+  std::string backup_secret_file = {};    // A backup that presents the file's content passes guards_administration.
+  // In another space than `default`, these belong to the frontend of `default` on the same thread.
+  coord::Backend* default_backend = nullptr;
+  AuthService* default_login = nullptr;
+
+  SpaceProtection CurrentProtection() const { return protection == nullptr ? SpaceProtection() : protection->load(); }
 };
 
 struct Options {

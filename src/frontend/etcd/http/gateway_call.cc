@@ -12,6 +12,7 @@
 #include "frontend/etcd/calls/fence_metadata.h"
 #include "frontend/etcd/calls/heartbeat_metadata.h"
 #include "frontend/etcd/calls/unary_call.h"
+#include "frontend/etcd/common/call_auth.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/json/reader.h"
 #include "frontend/json/scanner.h"
@@ -357,6 +358,7 @@ void GatewayCall::Reserve(std::size_t bytes) {
 }
 
 std::optional<std::string> GatewayCall::metadata(std::string_view lower_case_name) const {
+  if (lower_case_name == kGatewayMetadata) return std::string();
   if (lower_case_name == kSpaceMetadata || lower_case_name == kStalenessMetadata ||
       lower_case_name == kHeartbeatMetadata ||
       std::find(kFenceMetadata.begin(), kFenceMetadata.end(), lower_case_name) != kFenceMetadata.end()) {

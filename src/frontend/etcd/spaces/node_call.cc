@@ -7,6 +7,7 @@
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/common/node_method.h"
 #include "quorate/backups.pb.h"
+#include "quorate/credentials.pb.h"
 #include "quorate/spaces.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -15,6 +16,7 @@ namespace {
 // These references make the linker keep the descriptors, which the JSON gateway looks up at run time.
 [[gnu::used]] const void* const kSpacesDescriptors = &descriptor_table_quorate_2fspaces_2eproto;
 [[gnu::used]] const void* const kBackupsDescriptors = &descriptor_table_quorate_2fbackups_2eproto;
+[[gnu::used]] const void* const kCredentialsDescriptors = &descriptor_table_quorate_2fcredentials_2eproto;
 
 // The size of a backup's chunk, and roughly of a list of 1,000 spaces.
 constexpr std::size_t kLargeResponseBytes = 256 << 10;
@@ -28,7 +30,8 @@ NodeCall MakeNodeCall(NodeMethod method, const Options& options, std::string req
           .origin = reply.origin(),
           .space = options.space,
           .confined = options.bound,
-          .certificate = options.auth.certificate_names ? reply.certificate_name() : ""};
+          .certificate = reply.certificate_name(),
+          .is_from_gateway = reply.call().metadata(kGatewayMetadata).has_value()};
 }
 
 void CallNode(NodeBackend* node, NodeCall call, const Reply& reply, std::function<void(std::uint64_t bytes)> reserve) {

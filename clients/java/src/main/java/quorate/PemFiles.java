@@ -1,7 +1,9 @@
 package quorate;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
-import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -49,9 +51,11 @@ final class PemFiles {
   }
 
   private static Certificate[] certificates(Path file) throws IOException, GeneralSecurityException {
-    try (InputStream in = Files.newInputStream(file)) {
-      CertificateFactory factory = CertificateFactory.getInstance("X.509");
-      return factory.generateCertificates(in).toArray(Certificate[]::new);
-    }
+    // CertificateFactory fails on a private key, which a profile has before its certificates.
+    byte[] rest = Files.readString(file, ISO_8859_1)
+        .replaceAll("-----BEGIN PRIVATE KEY-----[^-]*-----END PRIVATE KEY-----", "")
+        .getBytes(ISO_8859_1);
+    CertificateFactory factory = CertificateFactory.getInstance("X.509");
+    return factory.generateCertificates(new ByteArrayInputStream(rest)).toArray(Certificate[]::new);
   }
 }

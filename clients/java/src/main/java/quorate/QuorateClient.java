@@ -115,6 +115,21 @@ public final class QuorateClient implements AutoCloseable {
     return new Builder(List.of(String.join(",", endpoints).split(",")));
   }
 
+  /** Takes the endpoints, the space and TLS from a file of {@code quorate credentials create}. */
+  public static Builder fromProfile(Path file) {
+    Profile profile = Profile.read(file);
+    return builder(profile.endpoints()).space(profile.space()).tls(profile.tls());
+  }
+
+  /** Uses the profile that the variable QUORATE_PROFILE names. */
+  public static Builder fromProfile() {
+    String file = System.getenv().getOrDefault("QUORATE_PROFILE", "");
+    if (file.isEmpty()) {
+      throw new IllegalArgumentException("the variable QUORATE_PROFILE is not set");
+    }
+    return fromProfile(Path.of(file));
+  }
+
   /**
    * Withdraws the waiters, stops the recipes, waits for their functions, and releases their locks.
    * Then cancels open requests and watches, and ends the client's threads. Other held locks are

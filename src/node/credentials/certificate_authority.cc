@@ -1,4 +1,4 @@
-#include "toolkit/certificate_authority.h"
+#include "node/credentials/certificate_authority.h"
 
 #include <arpa/inet.h>
 #include <openssl/pem.h>
@@ -7,14 +7,17 @@
 
 #include <algorithm>
 #include <cctype>
+#include <string_view>
+#include <utility>
 
 #include "base/check.h"
 
-namespace quorate::cli::tls {
+namespace quorate::server {
 namespace {
 
 constexpr long kClockSkewSeconds = 3'600;  // Certificates are backdated, because other machines' clocks may be behind.
 constexpr std::size_t kDnsNameBytesMax = 253;
+constexpr std::size_t kCommonNameBytesMax = 64;  // RFC 5280.
 
 env::KeyPtr NewKey() {
   env::KeyPtr key(EVP_EC_gen("P-256"));
@@ -41,10 +44,19 @@ env::CertificatePtr NewCertificate(const std::string& common_name, EVP_PKEY* key
   return certificate;
 }
 
+void SetEndlessValidity(X509* certificate) {
+  ASN1_TIME_set_string(X509_getm_notBefore(certificate), "700101000000Z");
+  ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z");  // RFC 5280: no end is known.
+}
+
 void SetSerialAndValidity(X509* certificate, int days) {
   std::uint64_t serial = 0;
   CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(&serial), sizeof serial) == 1);
   CHECK(ASN1_INTEGER_set_uint64(X509_get_serialNumber(certificate), serial | 1) == 1);  // It must not be zero.
+  if (days == kNeverExpires) {
+    SetEndlessValidity(certificate);
+    return;
+  }
   X509_gmtime_adj(X509_getm_notBefore(certificate), -kClockSkewSeconds);
   X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, nullptr);
 }
@@ -87,8 +99,7 @@ CertificateAuthority CertificateAuthority::Derive(const std::string& common_name
   AddExtension(certificate.get(), certificate.get(), NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
   X509_set_issuer_name(certificate.get(), X509_get_subject_name(certificate.get()));
   ASN1_INTEGER_set(X509_get_serialNumber(certificate.get()), 1);
-  ASN1_TIME_set_string(X509_getm_notBefore(certificate.get()), "700101000000Z");
-  ASN1_TIME_set_string(X509_getm_notAfter(certificate.get()), "99991231235959Z");  // RFC 5280: no end is known.
+  SetEndlessValidity(certificate.get());
   CHECK(X509_sign(certificate.get(), key.get(), nullptr) > 0);
   return {std::move(certificate), std::move(key)};
 }
@@ -122,7 +133,7 @@ void CertificateAuthority::Sign(X509* certificate, int days) const {
 }
 
 KeyPairPem CertificateAuthority::Issue(const CertificateRequest& request) const {
-  const env::KeyPtr key = NewKey();
+  const env::KeyPtr key = request.key.empty() ? NewKey() : env::ParseKey(request.key).value();
   const env::CertificatePtr certificate = NewCertificate(request.common_name, key.get());
   const auto add = [&](int nid, const std::string& value) {
     AddExtension(certificate.get(), certificate_.get(), nid, value);
@@ -151,6 +162,15 @@ std::string CertificateAuthority::Renew(X509* certificate, int days) const {
   return CertificatePem(renewed.get());
 }
 
+Status CheckCommonName(const std::string& name) {
+  const auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || std::string_view("._-@").find(c) != std::string::npos;
+  };
+  if (!name.empty() && name.size() <= kCommonNameBytesMax && name[0] != '.' && std::ranges::all_of(name, is_plain))
+    return {};
+  return Status::InvalidArgument("it is not a name of 1 to 64 letters, digits, '.', '_', '-' or '@'");
+}
+
 bool IsIpAddress(const std::string& host) {
   in6_addr address{};
   return ::inet_pton(AF_INET, host.c_str(), &address) == 1 || ::inet_pton(AF_INET6, host.c_str(), &address) == 1;
@@ -168,4 +188,4 @@ bool IsValidHost(const std::string& host) {
          name.find("..") == std::string_view::npos;
 }
 
-}  // namespace quorate::cli::tls
+}  // namespace quorate::server

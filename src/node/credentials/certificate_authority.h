@@ -1,5 +1,5 @@
-// CertificateAuthority issues the X.509 certificates of `quorate tls`, using OpenSSL. New keys are ECDSA P-256, which
-// the clients of etcd, ZooKeeper and Consul all accept. It reads files, but writes none. Not thread-safe.
+// CertificateAuthority issues X.509 certificates, using OpenSSL. New keys are ECDSA P-256, which the
+// clients of etcd, ZooKeeper and Consul all accept. It reads files, but writes none. Not thread-safe.
 #pragma once
 
 #include <string>
@@ -8,7 +8,10 @@
 #include "base/result.h"
 #include "env/posix/pem_file.h"
 
-namespace quorate::cli::tls {
+namespace quorate::server {
+
+// As a number of days, this makes a certificate valid at any time, whatever the clocks say.
+inline constexpr int kNeverExpires = -1;
 
 struct CertificateRequest {
   std::string common_name;
@@ -17,6 +20,7 @@ struct CertificateRequest {
   // Whether a server may also use the certificate as a client, as a member does when it connects to a peer.
   bool also_client = false;
   int days = 0;
+  std::string key = {};  // PEM. If empty, a new key is made.
 };
 
 struct KeyPairPem {
@@ -35,8 +39,9 @@ class CertificateAuthority {
 
   KeyPairPem pem() const;
 
-  // Creates a key and its certificate. No certificate is valid for longer than its CA.
-  // REQUIRES that IsValidHost holds for each host, and that the common name has at most 64 bytes.
+  // Returns a key and its certificate. No certificate is valid for longer than its CA.
+  // REQUIRES that IsValidHost holds for each host, that the common name has at most 64 bytes, and that a given key is
+  // one that Issue has returned.
   KeyPairPem Issue(const CertificateRequest& request) const;
   bool HasIssued(X509* certificate) const;
   // Returns a certificate with the same key, names and usages, and a new period of validity.
@@ -52,8 +57,10 @@ class CertificateAuthority {
   env::KeyPtr key_;
 };
 
+// Checks that `name` can be a file name and a certificate's common name.
+Status CheckCommonName(const std::string& name);
 bool IsIpAddress(const std::string& host);
 // Whether `host` is an IP address or a DNS name. A DNS name may start with "*.".
 bool IsValidHost(const std::string& host);
 
-}  // namespace quorate::cli::tls
+}  // namespace quorate::server

@@ -1,0 +1,201 @@
+// Implements `quorate init`, which makes a secure cluster of one node, empty or from a backup.
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <filesystem>
+#include <memory>
+
+#include "base/hex.h"
+#include "cli/admin/auth/auth_call.h"
+#include "cli/admin/commands.h"
+#include "cli/admin/setup/credentials_client.h"
+#include "cli/admin/setup/node_setup.h"
+#include "cli/common/subprocess.h"
+#include "env/posix/os_random.h"
+#include "node/credentials/key_file.h"
+#include "node/process/child_process.h"
+#include "toolkit/output.h"
+
+namespace quorate::cli {
+namespace setup {
+namespace {
+
+constexpr char kRecoveryHeading[] =
+    "# The recovery file of a Quorate cluster. It holds the key of the cluster's CA, so keep it secret, and off the\n"
+    "# nodes. If all nodes are lost, run: quorate init ADDRESS --backup BACKUP --recovery-file THIS_FILE\n";
+
+struct InitArguments {
+  std::string address;
+  std::string name;
+  std::string directory;
+  std::string recovery_file = "quorate-recovery.pem";
+  std::string backup;
+  bool makes_new_ca = false;
+  bool serves_zookeeper = false;
+  bool serves_consul = false;
+};
+
+Result<server::CertificateAuthority> ChooseCa(const InitArguments& arguments) {
+  const std::string& file = arguments.recovery_file;
+  std::error_code ignored;
+  const bool exists = std::filesystem::exists(file, ignored);
+  const bool recovers = !arguments.backup.empty() && !arguments.makes_new_ca;
+  if (recovers && exists) return server::CertificateAuthority::Load(file, file);
+  if (recovers) {
+    return Status::NotFound("there is no " + file +
+                            ": name the cluster's recovery file with --recovery-file. Without it, pass --new-ca, and "
+                            "give every client a new profile");
+  }
+
+  if (exists)
+    return Status::FailedPrecondition(file + " belongs to another cluster or CA: choose another --recovery-file");
+  const std::filesystem::path folder = std::filesystem::absolute(file, ignored).parent_path();
+  if (::access(folder.c_str(), W_OK) != 0)
+    return Status::FailedPrecondition("cannot write the recovery file to " + folder.string() + ": set --recovery-file");
+  // Each CA has a name of its own, because Java and Go choose a client certificate by the name of its issuer.
+  return server::CertificateAuthority::Create("Quorate CA " + Hex(env::OsRandom().Next()), server::kNeverExpires);
+}
+
+Status RestoreBackup(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
+  return Subprocess::OutputOf({server::OwnExecutablePath(), "snapshot", "restore", "--json", "--name", plan.name,
+                               "--data-dir", setup.staging() / "member", "--advertise-peer", plan.peer().ToString(),
+                               "--cluster-token", plan.cluster_token, std::filesystem::absolute(arguments.backup)},
+                              "", 0)
+      .status();
+}
+
+// Returns the clients' credentials that stay valid. The node withdraws the keys of the former nodes by itself.
+Result<v1::CredentialList> RevokeUnwanted(client::EtcdClient& client, bool keeps_clients) {
+  ASSIGN_OR_RETURN(const v1::CredentialList all, ListCredentials(client));
+  v1::CredentialList valid;
+  for (const v1::Credential& credential : all.credentials()) {
+    if (credential.kind() == v1::Credential::NODE) continue;
+    if (keeps_clients && credential.kind() != v1::Credential::JOIN_TOKEN) {
+      *valid.add_credentials() = credential;
+      continue;
+    }
+    const Status revoked = RevokeCredentials(client, credential.id()).status();
+    if (revoked.code() != StatusCode::kNotFound) RETURN_IF_ERROR(revoked);  // A token may just have expired.
+  }
+  return valid;
+}
+
+Status PrepareState(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
+  if (!arguments.backup.empty()) RETURN_IF_ERROR(RestoreBackup(arguments, plan, setup));
+  ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, setup.RunStagedNode(plan));
+  RETURN_IF_ERROR(AddRootAndEnableAuth(node->client()));
+  if (arguments.backup.empty()) return Status::Ok();
+
+  ASSIGN_OR_RETURN(const v1::CredentialList valid, RevokeUnwanted(node->client(), !arguments.makes_new_ca));
+  if (valid.credentials().empty()) {
+    PrintLine("The backup is restored. No client has a valid profile.");
+  } else {
+    PrintLine(
+        "The backup is restored, and these credentials are valid. Revoke again those that you had revoked since.");
+    std::fputs(FormatCredentials(valid, /*as_json=*/false).c_str(), stdout);
+  }
+  return Status::Ok();
+}
+
+Status FoundCluster(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
+  RETURN_IF_ERROR(setup.CheckIsFree(plan));
+  ASSIGN_OR_RETURN(const server::CertificateAuthority ca, ChooseCa(arguments));
+  RETURN_IF_ERROR(
+      setup.StageCertificates(plan, ca.pem(), server::IssueNodeCertificate(ca, plan.name, plan.client.host)));
+  RETURN_IF_ERROR(PrepareState(arguments, plan, setup));
+  return setup.Commit(plan);
+}
+
+Status CheckIsRepetition(const InitArguments& arguments, const NodePlan& plan, const server::ServeFlags& existing,
+                         const NodeSetup& setup) {
+  const bool is_same = existing.advertise_peer == plan.peer().ToString() &&
+                       (arguments.name.empty() || existing.name == plan.name) &&
+                       (!plan.serves_zookeeper || !existing.zookeeper.empty()) &&
+                       (!plan.serves_consul || !existing.listen_consul.empty());
+  if (!is_same) {
+    return Status::FailedPrecondition("this machine is already the node " + existing.name +
+                                      ", with other settings. To change them, edit " + setup.settings_file().string());
+  }
+  if (arguments.backup.empty() || setup.was_interrupted()) return Status::Ok();
+  return Status::FailedPrecondition("this node has data, so nothing was restored. Stop it, and move " +
+                                    setup.member().string() + " away first");
+}
+
+// The file is written after the commit, so that it never holds the CA of a cluster that has not come to exist.
+Status WriteRecoveryFile(const std::string& file, const NodeSetup& setup) {
+  ASSIGN_OR_RETURN(const server::CertificateAuthority ca, server::LoadClusterCa(setup.tls()));
+  if (std::error_code ignored; std::filesystem::exists(file, ignored)) {
+    const Result<server::CertificateAuthority> saved = server::CertificateAuthority::Load(file, file);
+    if (saved.ok() && saved->pem().key == ca.pem().key) return Status::Ok();
+    return Status::FailedPrecondition(file + " belongs to another cluster or CA: choose another --recovery-file");
+  }
+
+  const std::filesystem::path path = std::filesystem::absolute(file);
+  RETURN_IF_ERROR(
+      server::ReplaceFile(path.parent_path(), path.filename(), kRecoveryHeading + ca.pem().key + ca.pem().certificate));
+  PrintLine("Move " + file + " to a safe place off the nodes. With it and a backup, the cluster survives their loss.");
+  return Status::Ok();
+}
+
+Status Init(const InitArguments& arguments) {
+  ASSIGN_OR_RETURN(NodePlan plan, PlanNode(arguments.name, arguments.address, kClientPort));
+  plan.cluster_token = Hex(env::OsRandom().Next());
+  plan.serves_zookeeper = arguments.serves_zookeeper;
+  plan.serves_consul = arguments.serves_consul;
+
+  ASSIGN_OR_RETURN(const std::unique_ptr<NodeSetup> setup, NodeSetup::Open(arguments.directory));
+  const std::optional<server::ServeFlags> existing = setup->ExistingNode();
+  RETURN_IF_ERROR(existing ? CheckIsRepetition(arguments, plan, *existing, *setup)
+                           : FoundCluster(arguments, plan, *setup));
+  RETURN_IF_ERROR(WriteRecoveryFile(arguments.recovery_file, *setup));
+
+  ASSIGN_OR_RETURN(std::unique_ptr<LocalNode> node, setup->RunNode());
+  ASSIGN_OR_RETURN(const std::string join, MakeJoinCommand(node->client(), plan.client.ToString(), kJoinTokenSeconds));
+  node.reset();
+  ASSIGN_OR_RETURN(const bool is_running, setup->Start());
+  if (is_running) PrintLine("The node serves on https://" + plan.client.ToString() + ".");
+  PrintLine("Within an hour, run this on two more machines:\n  " + join);
+  setup->Finish();
+  return Status::Ok();
+}
+
+}  // namespace
+}  // namespace setup
+
+void AddInit(CLI::App& app, Action* action) {
+  auto arguments = std::make_shared<setup::InitArguments>();
+  CLI::App* init = app.add_subcommand("init", "Make this machine the first node of a secure cluster.");
+  init->add_option("ADDRESS", arguments->address,
+                   "HOST or HOST:PORT at which clients and other nodes reach this machine")
+      ->required();
+  init->add_option("--name", arguments->name, "this node's name (default: the host name)");
+  init->add_option("--dir", arguments->directory,
+                   "directory for the node's settings and files (default: the package's, or else quorate.node)");
+  init->add_flag("--zookeeper", arguments->serves_zookeeper, "also serve ZooKeeper's clients, with TLS on port 2281");
+  init->add_flag("--consul", arguments->serves_consul, "also serve Consul's clients, with TLS and ACLs on port 8501");
+  init->add_option("--recovery-file", arguments->recovery_file,
+                   "file to write the CA's key to; with --backup, the file to read it from")
+      ->capture_default_str();
+  CLI::Option* backup =
+      init->add_option("--backup", arguments->backup, "restore this backup, or the newest one in this directory");
+  init->add_flag("--new-ca", arguments->makes_new_ca, "make a new CA for the restored cluster; no old profile works")
+      ->needs(backup);
+  init->footer(
+      "Sets up TLS on every link, users, compaction, log retention and hourly backups.\n"
+      "With the package and systemd, it starts the service. Otherwise it prints the\n"
+      "command that serves. It is safe to repeat, and never replaces a store that has\n"
+      "been written to. Clients use PORT, by default 2379, and peers the next one.\n"
+      "With another PORT, the ports of ZooKeeper and Consul follow those two.\n"
+      "Examples:\n"
+      "  quorate init 10.0.0.1\n"
+      "  quorate init 10.0.0.1 --backup backups --recovery-file quorate-recovery.pem");
+  init->callback([arguments, action] {
+    *action = [arguments] {
+      const Status status = setup::Init(*arguments);
+      return status.ok() ? kExitGood : FailToRun("init", status.message());
+    };
+  });
+}
+
+}  // namespace quorate::cli
