@@ -207,9 +207,11 @@ class Member:
             command += ["--initial-cluster", ",".join(f"{m.name}={m.advertised}" for m in self.cluster.members)]
         if self.proxy:
             command += ["--listen-peer", self.peer]
+        # It is a variable, because version 0.9.0 does not know the flag.
+        variables = {**os.environ, **({"QUORATE_INSECURE": "true"} if self.cluster.is_declared_open else {}), **self.own_variables}
         with open(self.log, "ab") as log:
             limit = self.open_files_max
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, **self.own_variables}, preexec_fn=limit and (
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, env=variables, preexec_fn=limit and (
                 lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))))
         return self
 
@@ -248,6 +250,7 @@ class Cluster:
     """`with Cluster(3) as cluster:` starts it and waits until it is healthy; everything is killed and removed at the end."""
 
     scheme, tls_context, grpc_credentials = "http", None, None  # A subclass whose ports use TLS overrides these.
+    is_declared_open = True  # Most tests administer their clusters without credentials, whatever ports those have.
 
     def __init__(self, size, protocol=PROTOCOL, start=True, flags=(), proxies=False, port_block=None):
         self.size, self.protocol, self.start_all, self.flags = size, protocol, start, flags
