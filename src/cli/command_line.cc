@@ -78,17 +78,22 @@ void ApplyProfile(CLI::App& command, const std::string& path, bool sets_endpoint
 // A profile that is not typed gives way to the variables of single flags. The node's own profile is the last resort.
 // The doctor finds the local node by itself, even if that is down.
 void ApplyUntypedProfile(CLI::App& command) {
-  if (command.get_option_no_throw("--profile") == nullptr || HasValue(command, "--data-dir")) return;
+  // The admin socket needs no profile, but the ports of the other protocols do.
+  const bool uses_socket = HasValue(command, "--data-dir");
+  const bool uses_port = !uses_socket || HasValue(command, "--zookeeper") || HasValue(command, "--consul");
+  if (command.get_option_no_throw("--profile") == nullptr || !uses_port) return;
+
   const bool is_doctor = command.get_name() == "doctor";
   if (const std::string* named = TypedValue(command, "--profile")) {
-    ApplyProfile(command, *named, !is_doctor || !HasValue(command, "--config"));
+    ApplyProfile(command, *named, !uses_socket && (!is_doctor || !HasValue(command, "--config")));
     return;
   }
 
   const bool lacks_endpoints =
       command.get_option_no_throw("--endpoints") != nullptr && !HasValue(command, "--endpoints");
   const std::string own = lacks_endpoints ? FindNodeProfile() : "";
-  if (!own.empty()) ApplyProfile(command, own, !is_doctor || !own.starts_with(kPackagedNodeDirectory));
+  if (!own.empty())
+    ApplyProfile(command, own, !uses_socket && (!is_doctor || !own.starts_with(kPackagedNodeDirectory)));
 }
 
 void ApplyVariables(CLI::App& command) {

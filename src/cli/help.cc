@@ -38,8 +38,7 @@ constexpr CommandGroup kCommandGroups[] = {
 constexpr std::pair<const char*, const char*> kCommonCommands[] = {
     {"init, join", "Set up a secure cluster."},
     {"serve", "Run one node."},
-    {"put, get, del", "Write, read and delete keys."},
-    {"watch", "Print changes as they happen."},
+    {"put, get, del, watch", "Write, read, delete and watch keys."},
     {"lease", "Make keys expire unless they are renewed."},
     {"locks", "Take locks with fencing tokens."},
     {"status, doctor", "Show the members; find problems and their fixes."},

@@ -11,7 +11,7 @@ import stat
 import subprocess
 import time
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, run, wait_for
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, PATIENT_ETCDCTL, QUORATE, run, wait_for
 from harness.consul import api as consul
 from harness.secure_cluster import SecureCluster, quorate, tls_context_of, token_in
 from harness.zookeeper import wire
@@ -128,12 +128,32 @@ def each_profile_can_do_what_it_was_made_for_and_no_more():
         assert is_refused(node.run("credentials", "create", "nobody", check=False), "say what it may do")
 
 
+def the_profiles_of_a_deleted_user_or_space_do_not_open_its_successor():
+    with SecureCluster(1) as cluster:
+        assert is_refused(cluster.run("credentials", "create", "root", "--space", "eu", check=False), "there is no space eu")
+        cluster.run("space", "create", "eu", "--copies", "1")
+        tenant = cluster.create_profile("root", "--space", "eu")
+        quorate("put", "a", "1", profile=tenant)
+        cluster.run("space", "delete", "eu", "--confirm", "eu")
+        wait_for("the refusal", lambda: is_refused(cluster.run("space", "create", "eu", check=False), "credentials revoke @eu"))
+        cluster.run("credentials", "revoke", "@eu")
+        cluster.run("space", "create", "eu", "--copies", "1")
+        assert quorate("put", "a", "1", *BRIEFLY, profile=tenant, check=False).returncode != 0
+
+        cluster.create_profile("shop", "--prefix", "old/")
+        cluster.run("user", "delete", "shop")
+        cluster.run("role", "delete", "shop")
+        assert is_refused(cluster.run("credentials", "create", "shop", "--prefix", "new/", check=False), "revoke them first")
+        cluster.run("credentials", "revoke", "shop")
+        cluster.create_profile("shop", "--prefix", "new/")
+
+
 def revoking_cuts_off_every_port_of_every_node_and_spares_the_next_credential():
     with SecureCluster(2, "--zookeeper", "--consul") as cluster:
         first, second = cluster.nodes
         old = cluster.create_profile("shop", "--prefix", "shop/", "--zookeeper")
         (old_id,) = (credential["id"] for credential in cluster.credentials() if credential["name"] == "shop")
-        new = cluster.create_profile("shop", "--zookeeper")
+        new = cluster.create_profile("shop")
         keys_only = cluster.create_profile("other", "--prefix", "other/")
 
         wait_for("the second node to know the credentials", lambda: status_of(connect(second.etcd, keys_only), "/version"))
@@ -207,14 +227,20 @@ def a_removed_node_lets_nobody_back_in():
 
         third.kill()
         first.run("member", "remove", "n3")
-        for node in (first, second):
-            wait_for(f"{node.name} to refuse the removed node's key", lambda: not can_read_shop(node.etcd, third.profile))
+        first.run("member", "add", "n3", "--peer", third.peer)
         assert names_of(cluster, "node") == ["n1", "n2"]
+        assert not can_read_shop(first.etcd, third.profile) and not can_read_shop(second.etcd, third.profile)
         assert is_refused(third.join(cluster.token, check=False), "does not let it in")
 
         shutil.rmtree(third.data_dir)
         third.join(cluster.token)
         cluster.wait_until_voter(third.start())
+
+        # etcd's own tool knows nothing of keys, so the leader must withdraw the key.
+        (member_id,) = (member["id"] for member in first.members() if member["name"] == "n3")
+        subprocess.run([ETCDCTL, "--endpoints", f"https://{first.etcd}", "--cacert", first.directory / "tls/ca.crt", "--cert", first.profile,
+                        "--key", first.profile, *PATIENT_ETCDCTL, "member", "remove", member_id], check=True, capture_output=True)
+        wait_for("the withdrawal of the key", lambda: not can_read_shop(first.etcd, third.profile))
 
 
 def a_node_that_has_lost_its_disk_joins_again():
@@ -223,10 +249,13 @@ def a_node_that_has_lost_its_disk_joins_again():
         first.run("put", "shop/a", "1")
         lost_key = shutil.copy(first.profile, cluster.directory / "lost.profile")
         first.kill()
+        shutil.rmtree(first.data_dir)
+        cluster.recovery_file.unlink()
+        assert is_refused(first.init(check=False), "run quorate join")
         shutil.rmtree(first.directory)
 
         token = token_in(wait_for("a token", lambda: cluster.run("credentials", "token")).stdout)
-        wait_for("the join", lambda: first.join(token))
+        assert "takes the place of the member n1" in wait_for("the join", lambda: first.join(token)).stdout
         cluster.wait_until_voter(first.start())
         assert value_of("shop/a", first.profile) == "1"
         assert not can_read_shop(cluster.nodes[1].etcd, lost_key)
@@ -283,6 +312,7 @@ def repeating_init_and_join_changes_nothing():
         assert "quorate serve" in second.join(cluster.token).stdout
         second.start().wait_serving()
         assert is_refused(first.init("--consul", check=False), "with other settings")
+        (first.directory / "setup.unfinished").touch()  # An interrupted `init` without a backup leaves this file.
         assert is_refused(first.init("--backup", first.directory / "backups", check=False), "nothing was restored")
         assert is_refused(cluster.add_machine().init(check=False), "belongs to another cluster")
 
@@ -351,15 +381,18 @@ def only_a_store_that_was_never_written_to_is_set_aside():
         node.start().wait_serving()
 
 
-def init_refuses_an_address_at_which_nobody_could_reach_it():
+def init_refuses_an_unusable_address_and_changes_nothing():
     with SecureCluster(0) as cluster:
         node = cluster.add_machine()
+        own_file = node.directory / "staging/quorate.toml"
+        own_file.parent.mkdir(parents=True)
+        own_file.write_text("the user's")
         host, port = node.peer.split(":")
         with socket.create_server((host, int(port))):
             assert is_refused(node.init(check=False), "the port is in use")
         for node.etcd in ("0.0.0.0", "::", "127.0.0.1:0", "127.0.0.1:65535", "https://127.0.0.1", "a b", ""):
             assert is_refused(node.init(check=False), "is not the HOST or HOST:PORT")
-        assert not node.settings.exists() and not cluster.recovery_file.exists()
+        assert not node.settings.exists() and not cluster.recovery_file.exists() and own_file.read_text() == "the user's"
 
 
 def no_certificate_expires():
@@ -415,6 +448,10 @@ def a_restore_with_a_new_ca_keeps_the_data_and_no_profile():
         cluster.recovery_file.unlink()
 
         assert is_refused(node.init("--backup", cluster.directory / "backup", check=False), "--new-ca")
+        cluster.add_machine().init()
+        assert is_refused(node.init("--backup", cluster.directory / "backup", check=False), "is not the recovery file of this backup")
+        cluster.recovery_file.unlink()
+
         assert "No client has a valid profile" in node.init("--backup", cluster.directory / "backup", "--new-ca").stdout
         node.start().wait_serving()
         assert not can_read_shop(node.etcd, old)
@@ -437,11 +474,12 @@ def a_profile_works_however_it_was_saved():
 
 if __name__ == "__main__":
     run([three_commands_make_a_cluster_that_outlives_its_first_node, each_profile_can_do_what_it_was_made_for_and_no_more,
+         the_profiles_of_a_deleted_user_or_space_do_not_open_its_successor,
          revoking_cuts_off_every_port_of_every_node_and_spares_the_next_credential, a_removed_node_lets_nobody_back_in,
          nodes_may_join_before_any_of_them_starts_and_take_the_place_of_an_added_member,
          a_node_that_has_lost_its_disk_joins_again, a_token_works_only_for_its_cluster_and_until_it_expires_or_is_revoked,
          repeating_init_and_join_changes_nothing, interrupted_commands_can_be_repeated, only_a_store_that_was_never_written_to_is_set_aside,
-         init_refuses_an_address_at_which_nobody_could_reach_it, no_certificate_expires,
+         init_refuses_an_unusable_address_and_changes_nothing, no_certificate_expires,
          a_backup_and_the_recovery_file_make_the_profiles_work_again, a_restore_with_a_new_ca_keeps_the_data_and_no_profile,
          a_profile_works_however_it_was_saved],
         slow=[commands_interrupted_at_many_moments_can_be_repeated])

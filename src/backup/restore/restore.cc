@@ -293,6 +293,7 @@ Status Fill(const std::string& part, SourceState old, const RestoreOptions& opti
   report->spaces_left_out = former->missing_spaces;
   for (const coord::ListedKey& key : former->policy.listed_keys) {
     if (key.kind <= coord::ListedKey::Kind::kZooKeeperClient) report->listed_clients.push_back(key.name);
+    if (key.kind == coord::ListedKey::Kind::kCa) report->ca_fingerprint = key.fingerprint;
   }
   const std::vector<coord::Space> spaces = PlaceRestoredSpaces(old, former->policy, config);
 

@@ -63,6 +63,7 @@ struct RestoreReport {
   std::vector<std::string> spaces;           // that the new cluster has
   std::vector<std::string> spaces_left_out;  // that the old one had besides
   std::vector<std::string> listed_clients;   // The users whose listed keys are valid in the new cluster.
+  std::string ca_fingerprint;                // Empty unless `quorate init` has made the old cluster.
   std::uint64_t lock_holders = 0;            // Their locks stay blocked; see host/lock_placeholders.h.
   RebuildReport rebuild;                     // Empty if the source was a consistent backup.
 };

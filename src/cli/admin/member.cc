@@ -165,10 +165,39 @@ std::string ServeCommand(const etcdserverpb::MemberAddResponse& response, const 
          " --initial-cluster " + QuoteForShell(others) + " --data-dir DIR";
 }
 
-bool ListsKeys(client::EtcdClient& client) {
+// Returns an empty string if the member has not started, or cannot be found.
+std::string NameOfMember(client::EtcdClient& client, std::uint64_t id) {
+  const Result<etcdserverpb::MemberListResponse> list = client.MemberList({});
+  if (!list.ok()) return "";
+  const auto member = std::ranges::find(list->members(), id, &etcdserverpb::Member::id);
+  return member == list->members().end() ? "" : member->name();
+}
+
+// Returns the id of a node's listed key, which is empty if it has none. Returns nothing if `quorate init` has not made
+// the cluster.
+std::optional<std::string> FindKeyOfNode(client::EtcdClient& client, const std::string& name) {
   v1::CredentialList list;
   const auto effect = client::EtcdClient::Effect::kRead;
-  return client.Invoke("/quorate.v1.Credentials/List", v1::ListCredentialsRequest(), &list, effect).ok();
+  if (!client.Invoke("/quorate.v1.Credentials/List", v1::ListCredentialsRequest(), &list, effect).ok())
+    return std::nullopt;
+  for (const v1::Credential& key : list.credentials()) {
+    if (key.kind() == v1::Credential::NODE && key.name() == name) return key.id();
+  }
+  return "";
+}
+
+// The leader withdraws a removed node's key too, but only after a moment, and not if a new member has taken its
+// address.
+void RevokeKeyOfFormerMember(client::EtcdClient& client, const std::optional<std::string>& id) {
+  if (id.value_or("").empty()) return;
+  v1::RevokeCredentialsRequest request;
+  request.set_id_or_name(*id);
+  v1::CredentialList revoked;
+  const Status status =
+      client.Invoke("/quorate.v1.Credentials/Revoke", request, &revoked, client::EtcdClient::Effect::kWrite);
+  if (status.ok() || status.code() == StatusCode::kNotFound) return;
+  std::fprintf(stderr, "warning: check on another node that quorate credentials list no longer has the key %s\n",
+               id->c_str());
 }
 
 // In a cluster that `quorate init` has made, only `quorate join` gives the new node a key.
@@ -176,7 +205,7 @@ std::string NewMemberCommand(client::EtcdClient& client, const MemberArguments& 
                              const etcdserverpb::MemberAddResponse& response) {
   const Result<env::HostPort> peer =
       server::ParseAddress(response.member().peerurls().empty() ? "" : response.member().peerurls(0));
-  if (peer.ok() && ListsKeys(client)) {
+  if (peer.ok() && FindKeyOfNode(client, arguments.name).has_value()) {
     const env::HostPort address{peer->host, static_cast<std::uint16_t>(peer->port - 1)};
     return "quorate join TOKEN --name " + QuoteForShell(arguments.name) + " --address " +
            QuoteForShell(address.ToString()) + "  # quorate credentials token prints the TOKEN";
@@ -313,8 +342,10 @@ int Replace(const MemberArguments& given) {
   quoratepb::MemberReplaceRequest request;
   request.set_old_id(*old);
   AddPeerUrls(arguments.peer, request.mutable_peer_urls());
+  const std::optional<std::string> key = FindKeyOfNode(**client, NameOfMember(**client, *old));
   const Result<etcdserverpb::MemberAddResponse> response = (*client)->MemberReplace(request);
   if (!response.ok()) return FailMember("member replace", response.status());
+  RevokeKeyOfFormerMember(**client, key);
   return PrintAdded(**client, arguments, *response, ("takes the place of " + Hex(*old) + " in").c_str());
 }
 
@@ -324,16 +355,15 @@ int Remove(const MemberArguments& arguments) {
   const Result<std::uint64_t> id = FindMember(**client, arguments.target);
   if (!id.ok()) return FailMember("member remove", id.status());
   MemberArguments removed;
-  if (const auto members = (*client)->MemberList({}); members.ok()) {
-    for (const etcdserverpb::Member& member : members->members()) {
-      if (member.id() == *id) ReadZoneAndRole(**client, removed.name = member.name(), &removed);
-    }
-  }
+  removed.name = NameOfMember(**client, *id);
+  ReadZoneAndRole(**client, removed.name, &removed);
+  const std::optional<std::string> key = FindKeyOfNode(**client, removed.name);
   etcdserverpb::MemberRemoveRequest request;
   request.set_id(*id);
   const Result<etcdserverpb::MemberRemoveResponse> response = (*client)->MemberRemove(request);
   if (!response.ok()) return FailMember("member remove", response.status());
   if (!removed.role.empty()) ForgetRole(**client, removed.name);
+  RevokeKeyOfFormerMember(**client, key);
   if (PrintMessage(*response, arguments)) return kExitGood;
   return PrintDone(arguments, *id, "removed from", response->header().cluster_id());
 }

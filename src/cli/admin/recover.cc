@@ -107,6 +107,11 @@ void PrintRecoveryNextSteps(const server::RecoverReport& report, const std::stri
     PrintLine("Remove the server.N lines of those that will not return.");
     return;
   }
+  if (!report.restored->ca_fingerprint.empty()) {
+    PrintLine("Start it as usual. Then move the data directories of the other nodes away, and join those nodes again.");
+    PrintLine(WithProgramName("This prints the command: quorate credentials token"));
+    return;
+  }
   PrintLine("Start it before any other member, with its usual command or with:");
   PrintLine("  " + StartCommand(report.self, data_dir, report.protocol));
   if (report.peers.empty()) return;

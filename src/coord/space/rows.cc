@@ -97,7 +97,7 @@ bool DecodeExtendedPolicy(std::string_view row, PlacementPolicy* policy) {
            !policy->rate_limits.empty();
   }
 
-  const auto is_known = [](const ListedKey& key) { return key.kind <= ListedKey::Kind::kJoinToken; };
+  const auto is_known = [](const ListedKey& key) { return key.kind <= ListedKey::Kind::kCa; };
   return DecodeExtendedRow(row, policy, &policy->roles, &policy->leader_zones, &policy->rate_limits,
                            &policy->listed_keys) &&
          !policy->listed_keys.empty() && std::ranges::all_of(policy->listed_keys, is_known);

@@ -161,8 +161,9 @@ struct NodeRoleEntry {
 
 // A credential of a cluster whose nodes run with --listed-keys. It holds nothing secret.
 struct ListedKey {
-  // The values are stored on disk, and are those of quorate.v1.Credential.Kind.
-  enum class Kind : std::uint8_t { kClient = 0, kZooKeeperClient = 1, kNode = 2, kJoinToken = 3 };
+  // The values are stored on disk, and are those of quorate.v1.Credential.Kind. kCa lets nobody in, and is not shown.
+  // It tells which recovery file belongs to a backup.
+  enum class Kind : std::uint8_t { kClient = 0, kZooKeeperClient = 1, kNode = 2, kJoinToken = 3, kCa = 4 };
   Kind kind = Kind::kClient;
   std::string name = {};         // The certificate's common name. Empty for a join token.
   std::string fingerprint = {};  // The SHA-256 of the public key, or of the token's secret.

@@ -248,7 +248,8 @@ TEST(ServeConfigTest, EveryFlagTakesWhatProgramsPrintOfItsKind) {
   const auto with = [](const FlagSpec& spec, const char* value) {
     ServeFlags flags;
     flags.*spec.field = value;
-    if (spec.name == "require-auth") flags.tls_dir = "tls";  // The flag needs certificates.
+    if (spec.name == "listed-keys") flags.require_auth = "true";
+    if (spec.name == "require-auth" || spec.name == "listed-keys") flags.tls_dir = "tls";  // They need certificates.
     return Validate(flags).status();
   };
   for (const FlagSpec& spec : ServeFlagSpecs()) {

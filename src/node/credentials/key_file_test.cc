@@ -19,11 +19,12 @@ TEST(KeyFileTest, GoldenFileIsReadAndWrittenUnchanged) {
 
   std::vector<std::pair<coord::ListedKey::Kind, std::string>> names;
   for (const coord::ListedKey& key : list->keys) names.emplace_back(key.kind, key.name);
-  const decltype(names) expected{{kNode, "n1"}, {kJoinToken, ""}, {kClient, "shop"}, {kZooKeeperClient, "zk"}};
+  const decltype(names) expected{
+      {kNode, "n1"}, {kCa, ""}, {kJoinToken, ""}, {kClient, "shop"}, {kZooKeeperClient, "zk"}};
   ASSERT_EQ(names, expected);
   EXPECT_EQ(list->keys[0].peer_url, "https://127.0.0.1:31001");
-  EXPECT_EQ(list->keys[1].expires_ms - list->keys[1].created_ms, 3'600'000);
-  EXPECT_EQ(HexBytes(list->keys[2].fingerprint.substr(0, 8)), "ded181ada93492dd");
+  EXPECT_EQ(list->keys[2].expires_ms - list->keys[2].created_ms, 3'600'000);
+  EXPECT_EQ(HexBytes(list->keys[3].fingerprint.substr(0, 8)), "003114709af09b1f");
   EXPECT_EQ(HexBytes(EncodeKeyList(*list)), HexBytes(GoldenKeyList()));
 }
 

@@ -10,6 +10,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/sha256.h"
+#include "coord/auth/certificate_scope.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/listed_keys.h"
 #include "frontend/etcd/common/node_method.h"
@@ -103,6 +104,8 @@ CredentialService::CredentialService(NodeCallDispatcher& calls, const ServeConfi
               .fingerprint = env::KeyFingerprint(own->front().get()),
               .peer_url = PeerUrl(config_, config_.advertise_peer),
               .created_ms = NowMs()};
+  if (const auto ca = env::ReadCertificates("CA", config_.tls_dir + "/ca.crt"); ca.ok())
+    own_ca_ = {.kind = KeyKind::kCa, .fingerprint = env::KeyFingerprint(ca->front().get())};
 }
 
 // A handler that returns an error has not replied.
@@ -147,6 +150,11 @@ Status CredentialService::Create(const v1::CreateCredentialRequest& request, con
   *response.mutable_credential() = DescribeCredential(key);
   // `quorate init` ends with this call. Its node must then be the only listed one, also after a restore.
   const auto add_key = [this, key](Keys* keys) {
+    const bool is_for_default = key.name.empty() || coord::CertificateBelongsTo(key.name, coord::kDefaultSpace);
+    const std::string space = key.name.substr(key.name.rfind('@') + 1);
+    if (!is_for_default && context_.table().FindByName(space) == nullptr)
+      return Status::NotFound("quorate: there is no space " + space);
+
     UpdateKeys(keys);
     return AddListedKey(key, keys);
   };
@@ -162,7 +170,9 @@ Status CredentialService::Create(const v1::CreateCredentialRequest& request, con
 Status CredentialService::List(const CallReply& reply) {
   context_.system_group.backend().ReadBarrier({}, lifetime_.Guard([this, reply](const Status& barrier) {
     v1::CredentialList list;
-    for (const coord::ListedKey& key : policy().listed_keys) *list.add_credentials() = DescribeCredential(key);
+    for (const coord::ListedKey& key : policy().listed_keys) {
+      if (key.kind != KeyKind::kCa) *list.add_credentials() = DescribeCredential(key);
+    }
     reply(barrier.ok() ? Result<std::string>(list.SerializeAsString()) : barrier);
   }));
   return Status::Ok();
@@ -174,11 +184,17 @@ Status CredentialService::Revoke(const v1::RevokeCredentialsRequest& request, co
   if (target.empty()) return Status::InvalidArgument("quorate: name the credential to revoke");
 
   const auto revoked = std::make_shared<v1::CredentialList>();
-  const auto change = [target, revoked](Keys* keys) {
+  const auto change = [this, target, revoked](Keys* keys) {
     const auto is_named = [&target](const coord::ListedKey& key) {
-      return key.name == target || CredentialIdOf(key) == target;
+      const bool is_in_named_space = target.starts_with('@') && key.name.ends_with(target);
+      return key.kind != KeyKind::kCa && (key.name == target || CredentialIdOf(key) == target || is_in_named_space);
     };
-    const auto is_revoked = [&](const coord::ListedKey& key) { return key.kind != KeyKind::kNode && is_named(key); };
+    // A member that has been removed or replaced no longer has the name.
+    const auto is_revoked = [&, members = Members()](const coord::ListedKey& key) {
+      const bool is_in_use =
+          key.kind == KeyKind::kNode && std::ranges::count(members, key.name, &coord::MemberInfo::name);
+      return is_named(key) && !is_in_use;
+    };
     revoked->Clear();
     for (const coord::ListedKey& key : *keys) {
       if (is_revoked(key)) *revoked->add_credentials() = DescribeCredential(key);
@@ -332,6 +348,10 @@ void CredentialService::UpdateKeys(Keys* keys) const {
 
   if (own_key_ && std::ranges::count(*keys, own_key_->fingerprint, &coord::ListedKey::fingerprint) == 0)
     CHECK(AddListedKey(*own_key_, keys).ok());
+  if (own_ca_ && std::ranges::count(*keys, *own_ca_) == 0) {
+    std::erase_if(*keys, [](const coord::ListedKey& key) { return key.kind == KeyKind::kCa; });
+    keys->push_back(*own_ca_);
+  }
 }
 
 // The guard on member changes refuses a learner that has not caught up.

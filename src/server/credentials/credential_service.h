@@ -49,7 +49,7 @@ class CredentialService {
   void AddLearner(const coord::ListedKey& node, const spaces::Done& done);
   // Proposes the changed list. If that succeeds, this node enforces the list before `done` runs.
   void ChangeKeys(std::function<Status(Keys*)> change, spaces::Done done, const spaces::OptionalOrigin& origin);
-  // Drops expired tokens and the keys of removed nodes, and lists this node's key.
+  // Drops expired tokens and the keys of removed nodes, and lists this node's key and its CA's.
   void UpdateKeys(Keys* keys) const;
   void PromoteJoinedNodes();
 
@@ -62,6 +62,7 @@ class CredentialService {
   spaces::SpaceContext& context_ = manager_.context();
   KeyListKeeper* const keeper_;
   std::optional<coord::ListedKey> own_key_;
+  std::optional<coord::ListedKey> own_ca_;
   std::uint64_t next_check_ns_ = 0;
   bool is_outdated_ = false;  // The previous check has found the list out of step.
   LifetimeGuard lifetime_;

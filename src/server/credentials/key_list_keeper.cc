@@ -51,7 +51,7 @@ void KeyListKeeper::Enforce() const {
   using Kind = coord::ListedKey::Kind;
   std::set<env::ListedKeys::Key> nodes, clients, zookeeper_clients;
   for (const coord::ListedKey& key : list_.keys) {
-    if (key.kind == Kind::kJoinToken) continue;
+    if (key.kind == Kind::kJoinToken || key.kind == Kind::kCa) continue;
     const bool is_node = key.kind == Kind::kNode;
     if (is_node) nodes.emplace(key.fingerprint, key.name);
     const env::ListedKeys::Key client(key.fingerprint, is_node ? coord::kRootName : key.name);

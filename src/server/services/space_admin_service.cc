@@ -89,6 +89,14 @@ Status CheckMayClose(const v1::SpaceRequest& request, const spaces::SpaceContext
   return Status::FailedPrecondition("quorate: a closed space needs feature level 13: run quorate upgrade finish");
 }
 
+// A deleted space keeps its credentials, because it may be restored. They must not open another tenant's space.
+Status CheckHasNoCredentials(const std::string& space, const coord::PlacementPolicy& policy) {
+  const auto is_for_space = [&space](const coord::ListedKey& key) { return key.name.ends_with("@" + space); };
+  if (std::ranges::none_of(policy.listed_keys, is_for_space)) return Status::Ok();
+  return Status::FailedPrecondition(
+      "quorate: a former space of this name has valid credentials: run quorate credentials revoke @" + space);
+}
+
 bool ChangesOnlyLeaderZones(v1::SpaceRequest request) {
   if (!request.has_leader_zones()) return false;
   request.clear_name();
@@ -155,6 +163,11 @@ void SpaceAdminService::Create(const v1::SpaceRequest& request, const ReplyFn& r
   if (!space.ok()) return reply(space.status());
   if (const Status known = CheckLeaderZonesExist(request, table().policy()); !known.ok()) return reply(known);
   if (const Status ports_free = CheckPorts(*space); !ports_free.ok()) return reply(ports_free);
+  if (const Status unused = CheckHasNoCredentials(request.name(), table().policy());
+      !unused.ok() && table().FindByName(request.name()) == nullptr) {
+    reply(unused);
+    return;
+  }
   manager_.admin().Create(
       *std::move(space),
       [reply_with_info = ReplyWithSpaceInfo(request.name(), reply)](const Result<GroupId>& created) {

@@ -106,7 +106,8 @@ Status GrantRights(client::EtcdClient& client, const CredentialsArguments& argum
   return Status::Ok();
 }
 
-Status PrepareUser(const CredentialsArguments& arguments) {
+// `has_profiles` is true if credentials with the user's name are listed.
+Status PrepareUser(const CredentialsArguments& arguments, bool has_profiles) {
   ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(arguments.connection));
   etcdserverpb::AuthUserGetRequest get;
   get.set_name(arguments.name);
@@ -114,8 +115,13 @@ Status PrepareUser(const CredentialsArguments& arguments) {
   const Status found = client->Auth("UserGet", get, &user, true);
   if (found.code() != StatusCode::kFailedPrecondition) RETURN_IF_ERROR(found);  // That code means: no such user.
 
+  if (!found.ok() && has_profiles) {
+    return Status::FailedPrecondition("a deleted user " + arguments.name +
+                                      " has valid profiles, which would get the new rights: revoke them first");
+  }
   if (arguments.names_rights()) {
     RETURN_IF_ERROR(CheckHasNoOtherRights(*client, arguments, user));
+    if (has_profiles) std::fputs("The user's other profiles have these rights too.\n", stderr);
   } else if (!found.ok() && !arguments.for_zookeeper) {
     return Status::InvalidArgument(
         "there is no user " + arguments.name +
@@ -170,14 +176,22 @@ Status Create(const CredentialsArguments& arguments, client::EtcdClient& client)
   const std::string space = arguments.connection.space == "default" ? "" : arguments.connection.space;
   RETURN_IF_ERROR(CheckCreateArguments(arguments, space));
   // This fails in a cluster that `quorate init` has not made, whose users must not be enabled by accident.
-  RETURN_IF_ERROR(ListCredentials(client).status());
+  ASSIGN_OR_RETURN(const v1::CredentialList listed, ListCredentials(client));
   ASSIGN_OR_RETURN(const std::string endpoints, ClientAddressesOf(client, "https://"));
-  const bool is_root = arguments.name == coord::kRootName;
-  if (!is_root) RETURN_IF_ERROR(PrepareUser(arguments));
 
   v1::CreateCredentialRequest request;
-  request.set_kind(is_root || arguments.for_zookeeper ? v1::Credential::ZOOKEEPER_CLIENT : v1::Credential::CLIENT);
   request.set_name(space.empty() ? arguments.name : arguments.name + "@" + space);
+  const auto has_listed = [&](v1::Credential::Kind kind) {
+    return std::ranges::any_of(listed.credentials(),
+                               [&](const auto& key) { return key.kind() == kind && key.name() == request.name(); });
+  };
+  const bool had_zookeeper = has_listed(v1::Credential::ZOOKEEPER_CLIENT);
+  const bool is_root = arguments.name == coord::kRootName;
+  if (!is_root) RETURN_IF_ERROR(PrepareUser(arguments, had_zookeeper || has_listed(v1::Credential::CLIENT)));
+
+  // A profile that names no rights is meant to replace another one, so it keeps ZooKeeper's port too.
+  const bool for_zookeeper = is_root || arguments.for_zookeeper || (had_zookeeper && !arguments.names_rights());
+  request.set_kind(for_zookeeper ? v1::Credential::ZOOKEEPER_CLIENT : v1::Credential::CLIENT);
   ASSIGN_OR_RETURN(const v1::CreateCredentialResponse created, CreateCredential(client, request));
   std::fprintf(stderr, "Created the credential %s of %s.\n", created.credential().id().c_str(), request.name().c_str());
   if (endpoints.find(',') == std::string::npos)
@@ -257,7 +271,8 @@ void AddCredentials(CLI::App& app, Action* action) {
       "  quorate credentials create backup-host --backups >backups.profile");
   add("list", "List the credentials of clients and nodes, and the join tokens.", setup::List);
   add("revoke", "Withdraw credentials on all nodes, and cut off their connections.", setup::Revoke)
-      ->add_option("NAME", arguments->name, "id of one credential, or name of a user for all of its credentials")
+      ->add_option("NAME", arguments->name,
+                   "id of one credential, name of a user for all of its credentials, or @SPACE")
       ->required();
   add("token", "Print the command that joins a new node.", setup::PrintJoinCommand)
       ->add_option("--ttl", arguments->ttl_seconds, "time until the token expires")

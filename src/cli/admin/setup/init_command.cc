@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
@@ -57,12 +58,19 @@ Result<server::CertificateAuthority> ChooseCa(const InitArguments& arguments) {
   return server::CertificateAuthority::Create("Quorate CA " + Hex(env::OsRandom().Next()), server::kNeverExpires);
 }
 
-Status RestoreBackup(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
-  return Subprocess::OutputOf({server::OwnExecutablePath(), "snapshot", "restore", "--json", "--name", plan.name,
-                               "--data-dir", setup.staging() / "member", "--advertise-peer", plan.peer().ToString(),
-                               "--cluster-token", plan.cluster_token, std::filesystem::absolute(arguments.backup)},
-                              "", 0)
-      .status();
+Status RestoreBackup(const InitArguments& arguments, const NodePlan& plan, const server::CertificateAuthority& ca,
+                     const NodeSetup& setup) {
+  ASSIGN_OR_RETURN(const std::string report,
+                   Subprocess::OutputOf({server::OwnExecutablePath(), "snapshot", "restore", "--json", "--name",
+                                         plan.name, "--data-dir", setup.staging() / "member", "--advertise-peer",
+                                         plan.peer().ToString(), "--cluster-token", plan.cluster_token, plan.backup},
+                                        "", 0));
+
+  // The report names the CA of the backup's cluster.
+  ASSIGN_OR_RETURN(const std::string fingerprint, server::FingerprintOfPem(ca.pem().certificate));
+  if (arguments.makes_new_ca || report.find(HexBytes(fingerprint)) != std::string::npos) return Status::Ok();
+  return Status::FailedPrecondition(
+      arguments.recovery_file + " is not the recovery file of this backup's cluster. Without that file, pass --new-ca");
 }
 
 // Returns the clients' credentials that stay valid. The node withdraws the keys of the former nodes by itself.
@@ -82,7 +90,6 @@ Result<v1::CredentialList> RevokeUnwanted(client::EtcdClient& client, bool keeps
 }
 
 Status PrepareState(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
-  if (!arguments.backup.empty()) RETURN_IF_ERROR(RestoreBackup(arguments, plan, setup));
   ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, setup.RunStagedNode(plan));
   RETURN_IF_ERROR(AddRootAndEnableAuth(node->client()));
   if (arguments.backup.empty()) return Status::Ok();
@@ -98,11 +105,23 @@ Status PrepareState(const InitArguments& arguments, const NodePlan& plan, const 
   return Status::Ok();
 }
 
+// A script that repeats `init` on a node that has lost its data must not found a second cluster beside the first.
+Status CheckHadNoPeers(const NodeSetup& setup) {
+  const Result<server::KeyList> list = server::ReadKeyList(setup.tls());
+  if (!list.ok() || std::ranges::count(list->keys, coord::ListedKey::Kind::kNode, &coord::ListedKey::kind) < 2)
+    return Status::Ok();
+  return Status::FailedPrecondition(
+      "this machine was a node of a cluster with other nodes: run quorate join. To found a new cluster, move " +
+      setup.tls().string() + " away first");
+}
+
 Status FoundCluster(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
+  if (arguments.backup.empty()) RETURN_IF_ERROR(CheckHadNoPeers(setup));
   RETURN_IF_ERROR(setup.CheckIsFree(plan));
   ASSIGN_OR_RETURN(const server::CertificateAuthority ca, ChooseCa(arguments));
   RETURN_IF_ERROR(
       setup.StageCertificates(plan, ca.pem(), server::IssueNodeCertificate(ca, plan.name, plan.client.host)));
+  if (!arguments.backup.empty()) RETURN_IF_ERROR(RestoreBackup(arguments, plan, ca, setup));
   RETURN_IF_ERROR(PrepareState(arguments, plan, setup));
   return setup.Commit(plan);
 }
@@ -117,7 +136,7 @@ Status CheckIsRepetition(const InitArguments& arguments, const NodePlan& plan, c
     return Status::FailedPrecondition("this machine is already the node " + existing.name +
                                       ", with other settings. To change them, edit " + setup.settings_file().string());
   }
-  if (arguments.backup.empty() || setup.was_interrupted()) return Status::Ok();
+  if (plan.backup.empty() || plan.backup == setup.UnfinishedBackup()) return Status::Ok();
   return Status::FailedPrecondition("this node has data, so nothing was restored. Stop it, and move " +
                                     setup.member().string() + " away first");
 }
@@ -141,6 +160,7 @@ Status WriteRecoveryFile(const std::string& file, const NodeSetup& setup) {
 Status Init(const InitArguments& arguments) {
   ASSIGN_OR_RETURN(NodePlan plan, PlanNode(arguments.name, arguments.address, kClientPort));
   plan.cluster_token = Hex(env::OsRandom().Next());
+  if (!arguments.backup.empty()) plan.backup = std::filesystem::absolute(arguments.backup);
   plan.serves_zookeeper = arguments.serves_zookeeper;
   plan.serves_consul = arguments.serves_consul;
 

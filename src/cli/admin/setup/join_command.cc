@@ -21,8 +21,8 @@ namespace setup {
 namespace {
 
 constexpr double kJoinCallSeconds = 20;
-constexpr std::chrono::milliseconds kVotePollInterval(200);
-constexpr int kVotePollsMax = 300;
+constexpr std::chrono::milliseconds kCatchUpPollInterval(200);
+constexpr std::chrono::seconds kCatchUpWaitMax(60);
 
 struct JoinArguments {
   std::string token;
@@ -106,31 +106,55 @@ Status CheckIsSameCluster(const JoinToken& token, const NodeSetup& setup) {
       setup.member().string() + " away first");
 }
 
-// Asks the cluster with this node's own key.
-Result<etcdserverpb::MemberListResponse> AskClusterForMembers(const JoinToken& token, const NodeSetup& setup) {
+// Uses this node's own key. A linearizable request succeeds only on a node that has caught up with a leader.
+Result<etcdserverpb::MemberListResponse> ListMembersAt(const std::string& endpoints, bool is_linearizable,
+                                                       const NodeSetup& setup) {
   ConnectionArguments connection;
-  connection.endpoints = token.endpoints;
+  connection.endpoints = endpoints;
   connection.cacert = connection.cert = connection.key = setup.profile();
   connection.patient = true;
   ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(connection));
-  return client->MemberList({});
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(is_linearizable);
+  return client->MemberList(request);
 }
 
-// A node with much data to fetch goes on by itself.
-Status ReportProgress(const JoinToken& token, const std::string& name, bool is_running, const NodeSetup& setup) {
-  const auto is_own_vote = [&name](const auto& member) { return member.name() == name && !member.islearner(); };
-  ASSIGN_OR_RETURN(etcdserverpb::MemberListResponse list, AskClusterForMembers(token, setup));
-  for (int polls = 0; is_running && polls < kVotePollsMax && std::ranges::none_of(list.members(), is_own_vote);
-       ++polls) {
-    std::this_thread::sleep_for(kVotePollInterval);
-    ASSIGN_OR_RETURN(list, AskClusterForMembers(token, setup));
+// A node with much data to fetch goes on by itself after this has given up.
+bool AwaitCatchUp(const std::string& own_address, const NodeSetup& setup) {
+  const auto deadline = std::chrono::steady_clock::now() + kCatchUpWaitMax;
+  while (!ListMembersAt(own_address, /*is_linearizable=*/true, setup).ok()) {
+    if (std::chrono::steady_clock::now() >= deadline) return false;
+    std::this_thread::sleep_for(kCatchUpPollInterval);
   }
+  return true;
+}
 
-  const bool votes = is_running && std::ranges::any_of(list.members(), is_own_vote);
-  PrintLine("The node " + name +
-            (votes ? " has caught up, and votes." : " will vote once it has caught up: see quorate status."));
+Status ReportProgress(const JoinToken& token, const server::ServeFlags& node, bool is_running, const NodeSetup& setup) {
+  const bool has_caught_up = is_running && AwaitCatchUp(node.listen_etcd, setup);
+  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list,
+                   ListMembersAt(token.endpoints, /*is_linearizable=*/false, setup));
+  const auto is_own_vote = [&node](const auto& member) { return member.name() == node.name && !member.islearner(); };
+
+  if (has_caught_up) {
+    PrintLine("The node " + node.name + " has caught up" +
+              (std::ranges::any_of(list.members(), is_own_vote) ? ", and votes." : "."));
+  } else if (is_running) {
+    PrintLine("The node " + node.name +
+              " has not caught up yet: see quorate status. If all the nodes that it knew were replaced while it "
+              "was down, stop it, move " +
+              setup.member().string() + " away, and join again.");
+  } else {
+    PrintLine("The node " + node.name + " takes part once it has caught up: see quorate status.");
+  }
   if (list.members_size() == 2) PrintLine("A cluster of two nodes tolerates no failure. Join a third one.");
   return Status::Ok();
+}
+
+void ReportReplacement(const JoinToken& token, const std::string& name, const NodeSetup& setup) {
+  const Result<etcdserverpb::MemberListResponse> list =
+      ListMembersAt(token.endpoints, /*is_linearizable=*/false, setup);
+  if (list.ok() && std::ranges::count(list->members(), name, &etcdserverpb::Member::name) != 0)
+    PrintLine("This node takes the place of the member " + name + ", whose former directory no longer works.");
 }
 
 Status Join(const JoinArguments& arguments) {
@@ -140,24 +164,29 @@ Status Join(const JoinArguments& arguments) {
   if (address.empty()) {
     ASSIGN_OR_RETURN(address, OwnHostToward(first));
   }
-  ASSIGN_OR_RETURN(NodePlan plan, PlanNode(arguments.name, address, first.port));
+  ASSIGN_OR_RETURN(const NodePlan plan, PlanNode(arguments.name, address, first.port));
 
   ASSIGN_OR_RETURN(const std::unique_ptr<NodeSetup> setup, NodeSetup::Open(arguments.directory));
+  server::ServeFlags node;
+  node.name = plan.name;
+  node.listen_etcd = plan.client.ToString();
   if (const std::optional<server::ServeFlags> existing = setup->ExistingNode()) {
     RETURN_IF_ERROR(CheckIsSameCluster(token, *setup));
-    if (const Status listed = AskClusterForMembers(token, *setup).status(); !listed.ok()) {
+    if (const Status listed = ListMembersAt(token.endpoints, /*is_linearizable=*/false, *setup).status();
+        !listed.ok()) {
       return Status::FailedPrecondition(
           "this node has joined before, but the cluster does not let it in now: " + listed.message() +
           ". If it was removed, move " + setup->member().string() + " away, and join again");
     }
-    plan.name = existing->name;
+    node = *existing;
   } else {
     RETURN_IF_ERROR(Enroll(token, plan, *setup));
+    ReportReplacement(token, plan.name, *setup);
   }
 
   ASSIGN_OR_RETURN(const bool is_running, setup->Start());
   setup->Finish();
-  return ReportProgress(token, plan.name, is_running, *setup);
+  return ReportProgress(token, node, is_running, *setup);
 }
 
 }  // namespace

@@ -17,6 +17,7 @@
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
 #include "client/profile.h"
+#include "env/posix/file_bytes.h"
 #include "node/config/config_file.h"
 #include "node/config/zoo_cfg.h"
 #include "node/credentials/key_file.h"
@@ -174,8 +175,9 @@ std::optional<server::ServeFlags> NodeSetup::ExistingNode() const {
   return is_set_up ? flags : std::nullopt;
 }
 
-bool NodeSetup::was_interrupted() const {
-  return Exists(directory_ / kUnfinishedMarker);
+std::string NodeSetup::UnfinishedBackup() const {
+  const Result<std::string> backup = env::ReadFileBytes(directory_ / kUnfinishedMarker);
+  return backup.ok() ? *backup : "";
 }
 
 // ---- Checks
@@ -318,7 +320,7 @@ Status NodeSetup::Commit(const NodePlan& plan) const {
 
   RETURN_IF_ERROR(GiveToAccount(staging()));
   RETURN_IF_ERROR(SetOldFilesAside());
-  RETURN_IF_ERROR(server::ReplaceFile(directory_, kUnfinishedMarker, ""));
+  RETURN_IF_ERROR(server::ReplaceFile(directory_, kUnfinishedMarker, plan.backup));
   RETURN_IF_ERROR(server::ReplaceFile(staging(), kSettingsName, ExampleConfigFile(SettingsOf(plan))));
   return MoveStagedFiles();
 }
@@ -328,7 +330,7 @@ Status NodeSetup::SetOldFilesAside() const {
   std::vector<fs::path> old{directory_ / "cluster", member(), tls(), profile()};
   std::error_code error;
   if (Exists(old.front())) {
-    const std::set<fs::path> kept{"staging", "backups", "lost+found", "purge-with-package", kSettingsName};
+    const std::set<fs::path> kept{staging().filename(), "backups", "lost+found", "purge-with-package", kSettingsName};
     for (fs::directory_iterator entry(directory_, error), end; !error && entry != end; entry.increment(error)) {
       const fs::path name = entry->path().filename();
       if (!kept.contains(name) && !name.string().starts_with("unused-")) old.push_back(entry->path());
@@ -354,7 +356,8 @@ Status NodeSetup::MoveStagedFiles() const {
     const fs::path staged = staging() / target.filename();
     if (Exists(staged)) RETURN_IF_ERROR(Move(staged, target));
   }
-  RETURN_IF_ERROR(server::ReplaceFile(directory_, kUnfinishedMarker, ""));  // This also makes the moves durable.
+  // Writing the marker again makes the moves durable.
+  RETURN_IF_ERROR(server::ReplaceFile(directory_, kUnfinishedMarker, UnfinishedBackup()));
 
   // The package's settings may be on another file system. They hold no secret, and the service must read them.
   ASSIGN_OR_RETURN(const std::string settings, env::ReadWholeFile(staging() / kSettingsName));

@@ -8,9 +8,9 @@
 // With the package, DIR is /var/lib/quorate, and the settings are /etc/quorate/quorate.toml. Otherwise the settings are
 // DIR/quorate.toml.
 //
-// An interruption is harmless. Everything is first made in DIR/staging, where no client can have reached it, so the
-// next run deletes it. The staged settings file is the commit point: once it exists, the next run moves the rest into
-// place.
+// An interruption is harmless. Everything is first made in DIR/.quorate-staging, where no client can have reached it,
+// so the next run deletes it. The staged settings file is the commit point: once it exists, the next run moves the rest
+// into place.
 //
 // The methods block. Not thread-safe.
 #pragma once
@@ -35,7 +35,8 @@ struct NodePlan {
   std::string name;
   env::HostPort client;  // The other ports follow from this one.
   std::string cluster_token = {};
-  std::string peers = {};  // Of the other members, separated by commas.
+  std::string peers = {};   // Of the other members, separated by commas.
+  std::string backup = {};  // The absolute path of the backup that is restored, if any.
   bool serves_zookeeper = false;
   bool serves_consul = false;
 
@@ -56,7 +57,8 @@ class NodeSetup {
 
   // Returns the settings, if an earlier run has set the node up, and the node has its data.
   std::optional<server::ServeFlags> ExistingNode() const;
-  bool was_interrupted() const;  // True from Commit until Finish, even in a later run.
+  // From Commit until Finish, returns the plan's backup, even in a later run. Otherwise returns an empty string.
+  std::string UnfinishedBackup() const;
 
   // Fails if this machine has a store that was ever written to, or cannot listen at the node's address.
   Status CheckIsFree(const NodePlan& plan) const;
@@ -69,7 +71,7 @@ class NodeSetup {
   Result<bool> Start() const;
   void Finish() const;
 
-  std::filesystem::path staging() const { return directory_ / "staging"; }
+  std::filesystem::path staging() const { return directory_ / ".quorate-staging"; }
   std::filesystem::path tls() const { return directory_ / "tls"; }
   std::filesystem::path member() const { return directory_ / "member"; }
   std::filesystem::path profile() const;

@@ -101,6 +101,7 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
     line.Add("old_revision", std::int64_t{report.old_revision}).Add("applied_index", report.last.value);
     line.Add("rows", report.rows).Add("bytes", report.bytes).Add("serve", commands);
     line.Add("spaces", report.spaces).Add("spaces_left_out", report.spaces_left_out);
+    if (!report.ca_fingerprint.empty()) line.Add("ca_fingerprint", HexBytes(report.ca_fingerprint));
     std::puts(AddBackupIdentity(backup, AddRebuildReport(report.rebuild, line)).Line().c_str());
     return;
   }
@@ -117,6 +118,9 @@ void PrintReport(const server::RestoreReport& report, const RestoreArguments& ar
     std::puts("The first leader raises the revision again, by its clock, except under --feature-level-max 12.");
   if (report.lock_holders != 0)
     std::puts("Locks that were held stay blocked for one TTL after the start. `quorate locks break` frees one sooner.");
+  if (!report.ca_fingerprint.empty())
+    std::puts(
+        "The old cluster came from `quorate init`. Unless its nodes still have their settings, use init --backup.");
   std::puts(commands.size() == 1 ? "Start it, with your other settings:"
                                  : "Restore the same for each member, with its --name and --data-dir. Then start them, "
                                    "with your other settings:");

@@ -147,7 +147,7 @@ std::vector<EtcdOption> SecurityOptions() {
       {"cipher-suites", kAllVersions, kText, "", kServeFlag, "cipher-suites", ""},
       {"tls-min-version", kAllVersions, kText, "TLS1.2", kServeFlag, "tls-min-version", ""},
       {"tls-max-version", kAllVersions, kText, "", kServeFlag, "tls-max-version", ""},
-      {"cors", kAllVersions, kText, "*", kServeFlag, "cors", ""},
+      {"cors", kAllVersions, kText, "*", kServeFlag, "cors", "unless it is set, pages of other origins are refused"},
       {"host-whitelist", kAllVersions, kText, "*", kServeFlag, "host-whitelist", ""},
       {"auth-token", kAllVersions, kText, "simple", kServeFlag, "auth-token", ""},
       {"auth-token-ttl", kAllVersions, kCount, "300", kServeFlag, "auth-token-ttl", ""},
