@@ -16,12 +16,12 @@ from harness.zookeeper import data_files
 
 SPACE = "zqxj"  # HTTP/2 cannot compress this name, so it stands in a request as it is.
 TLS_HANDSHAKE, SETTINGS_FRAME, HEADERS_FRAME = 0x16, bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]), 1
-# These are servers, or work on files.
-NO_CLIENT = ("serve", "local", "demo", "kubernetes", "zookeeper", "snapshot status", "snapshot verify", "snapshot restore", "recover", "tls", "sim",
-             "completion", "man", "version", "licenses")
-# These talk to the whole cluster. The first two apply the space to the result or to the steps, and the others name spaces in their
-# arguments or concern none.
-FOR_ALL_SPACES = ("doctor", "dtx run", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level")
+# These are servers, set one up, or work on files.
+NO_CLIENT = ("serve", "local", "demo", "kubernetes", "zookeeper", "init", "join", "snapshot status", "snapshot verify", "snapshot restore", "recover",
+             "tls", "sim", "completion", "man", "version", "licenses")
+# These talk to the whole cluster. The first three apply the space to the result, to the steps or to the user, and the others name
+# spaces in their arguments or concern none.
+FOR_ALL_SPACES = ("doctor", "dtx run", "credentials ", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level")
 # `consul` talks to the host's agent, and takes its TLS settings only from Consul's variables.
 REPLACEMENTS = {"etcdctl del": "k --endpoints {at}", "consul kv delete": "-http-addr {at} k"}
 ID = "1700000000000-a"

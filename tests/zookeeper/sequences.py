@@ -16,6 +16,9 @@ Also omitted are requests that Quorate answers normally, but for which ZooKeeper
 - checkWatches on a path without a leading slash.
 - A create in a multi that has TTL flags but no TTL, or with 3.9, unknown flags or a null ACL.
 
+In sequences with ACLs, setWatches misses no change of an existing znode. Before 3.9.6, ZooKeeper reports one to a client that may not
+read the znode. tests/access/protections_test.py covers that case.
+
 Quorate follows ZooKeeper 3.9 where 3.8 differs. The sequences for 3.8 therefore also omit:
 - Watches of several modes on one path, and the removal of a single kind of watch in sequences that have persistent watches.
 - checkWatches while other sessions exist, because their watches count too if they use the same member.
@@ -140,6 +143,8 @@ class Generator:
         lists = [[path for path in self.some(self.path, 0, 2) if self.may_watch(path, mode)]
                  for mode in (None, None, None, zk.WATCH_PERSISTENT, zk.WATCH_RECURSIVE)]
         zxid = self.pick(SEEN, SEEN, SEEN, 0, 2**62)
+        if "acls" in self.families:  # Only deletions are missed then, which anyone may learn.
+            zxid, lists[1] = 2**62, []
         return zk.set_watches2(zxid, *lists) if self.chance("persistent", 0.6) else zk.set_watches(zxid, *lists[:3])
 
     def request(self):
