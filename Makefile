@@ -103,6 +103,7 @@ format: packages-check
 
 bench: build packages-newest-peers packages-failures
 	@ninja -C build/release echo_server conformance_driver
+	@bench/sustained.py
 	@tools/run-bench
 	@bench/protocols.py
 	@bench/locks.py

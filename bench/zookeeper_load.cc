@@ -2,7 +2,10 @@
 // makes one read and one write each time a connection is ready. Each connection has its own session and znode. Values
 // are 100 bytes long.
 //
-//   zookeeper_load setData|getData|create CONNECTIONS IN-FLIGHT WARMUP-SECONDS SECONDS IP:PORT...
+//   zookeeper_load setData|getData|create|overwrite=N CONNECTIONS IN-FLIGHT WARMUP-SECONDS SECONDS IP:PORT...
+//
+// `overwrite` instead sets random ones of N existing znodes, /0/0 to /0/999, /1/1000 and so on. Its values have 256
+// bytes, of which a third is random.
 //
 // Prints an empty line when the measurement starts, and the number of replies when it ends. Exits with 1 on any error
 // or out-of-order reply. zookeeper.py builds and runs it.
@@ -16,6 +19,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <random>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -65,10 +69,25 @@ std::string EncodeRequest(std::string_view operation, const std::string& path) {
   return EncodeCreate(path + "/n", kSequence);
 }
 
+std::string EncodeOverwrite(std::uint64_t znodes) {
+  constexpr std::size_t kValueBytes = 256;
+  static std::mt19937_64 random(getpid());
+  std::string value(kValueBytes, '.');
+  for (std::size_t at = 0; at < kValueBytes / 3; at += sizeof(std::uint64_t)) {
+    const std::uint64_t noise = random();
+    std::memcpy(&value[at], &noise, sizeof noise);
+  }
+
+  const std::uint64_t znode = random() % znodes;
+  const std::string path = "/" + std::to_string(znode / 1000) + "/" + std::to_string(znode);
+  return Int(kSetData) + LengthPrefixed(path) + LengthPrefixed(value) + Int(kAnyVersion);
+}
+
 // A blocking socket is enough: it is read only when epoll reports data, and the in-flight requests fit in its buffer.
 struct Client {
   int socket = ::socket(AF_INET, SOCK_STREAM, 0);
   std::string request;
+  std::uint64_t overwritten_znodes = 0;  // If this is not zero, each request is another one.
   std::string input;
   std::string output;
   std::uint32_t sent = 0;
@@ -97,8 +116,13 @@ struct Client {
     output.clear();
   }
 
-  void Send(const std::string& body, int times) {
-    for (int i = 0; i < times; ++i) output.append(Int(4 + body.size())).append(Int(++sent)).append(body);
+  void Append(const std::string& body) { output.append(Int(4 + body.size())).append(Int(++sent)).append(body); }
+
+  void SendRequests(int count) {
+    for (int i = 0; i < count; ++i) {
+      if (overwritten_znodes != 0) request = EncodeOverwrite(overwritten_znodes);
+      Append(request);
+    }
     Flush();
   }
 
@@ -118,7 +142,8 @@ struct Client {
 
   void Call(const std::string& body) {
     while (answered < sent) ReadReplies();
-    Send(body, 1);
+    Append(body);
+    Flush();
     while (answered < sent) ReadReplies();
   }
 };
@@ -132,7 +157,7 @@ long Run(int epoll, double seconds) {
     for (int i = 0; i < ready; ++i) {
       Client& client = *static_cast<Client*>(events[i].data.ptr);
       const int replies = client.ReadReplies();
-      client.Send(client.request, replies);
+      client.SendRequests(replies);
       total += replies;
     }
   }
@@ -148,13 +173,17 @@ int main(int argc, char** argv) {
   for (std::size_t i = 0; i < clients.size(); ++i) {
     Client& client = clients[i];
     const std::string path = "/" + std::to_string(getpid()) + "-" + std::to_string(i);
-    client.request = EncodeRequest(argv[1], path);
+    if (const std::string operation = argv[1]; operation.starts_with("overwrite=")) {
+      client.overwritten_znodes = std::stoull(operation.substr(operation.find('=') + 1));
+    } else {
+      client.request = EncodeRequest(operation, path);
+    }
     client.Connect(argv[6 + i % (argc - 6)]);
     client.Call(EncodeCreate(path, kPersistent));
     epoll_event event{EPOLLIN, {&client}};
     Require(epoll_ctl(epoll, EPOLL_CTL_ADD, client.socket, &event) == 0, "no epoll");
   }
-  for (Client& client : clients) client.Send(client.request, std::stoi(argv[3]));
+  for (Client& client : clients) client.SendRequests(std::stoi(argv[3]));
   Run(epoll, std::stod(argv[4]));
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   std::puts("");

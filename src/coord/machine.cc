@@ -163,6 +163,8 @@ class GroupMachine final : public Machine {
   }
   bool is_preparing_bulk_change() const override { return prepared_ && prepared_->is_bulk_running; }
   void DropCompactedPins() override { keyspace().DropCompactedPins(); }
+  bool IsRemoving(Revision at) const override { return keyspace().IsRemoving(at); }
+  store::Sweeper& sweeper() override { return timeline().sweeper(); }
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;

@@ -34,6 +34,10 @@
 #include "store/engine.h"
 #include "store/timeline.h"
 
+namespace quorate::store {
+class Sweeper;
+}
+
 namespace quorate::coord {
 
 class History;
@@ -173,6 +177,8 @@ class Machine : public replica::StateMachine {
   virtual void LimitCache(std::uint64_t bytes) = 0;   // MachineOptions::memory_bytes may limit it further.
   virtual bool is_preparing_bulk_change() const = 0;  // See coord/consul/bulk_change.h. Nothing is applied meanwhile.
   virtual void DropCompactedPins() = 0;               // See store::Keyspace.
+  virtual bool IsRemoving(Revision at) const = 0;     // See store::Keyspace.
+  virtual store::Sweeper& sweeper() = 0;              // Valid until a snapshot replaces the state.
   virtual MachineStats stats() const = 0;
   virtual Accounts accounts() const = 0;
 

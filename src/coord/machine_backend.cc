@@ -8,6 +8,7 @@
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
 #include "coord/txn/participant.h"
+#include "store/sweeper.h"
 
 namespace quorate::coord {
 namespace {
@@ -339,6 +340,16 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const MembersQ
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const StatusQuery&) {
   return AnswerBody(StatusInfo{machine().size_bytes(), machine().alarms(), problems(), {}, machine().contents()});
+}
+
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const RemovalQuery& query) {
+  return AnswerBody(std::uint64_t{machine().IsRemoving(query.revision)});
+}
+
+Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const DefragmentQuery& query) {
+  store::Sweeper& sweeper = machine().sweeper();
+  if (query.starts) sweeper.Defragment();
+  return AnswerBody(std::uint64_t{sweeper.is_defragmenting()});
 }
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const AuthQuery&) {

@@ -76,6 +76,8 @@ class MachineBackend : public Backend {
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const MayReadQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const SizeQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const CancelAwaitTicket& stop);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const RemovalQuery& query);
+  Result<AnswerBody> EvaluateQuery(const Identity& identity, const DefragmentQuery& query);
   std::string PageEndOf(const RangeQuery& query);  // Returns the end of the first page, or "" if the range fits in one.
   using ReadCallback = std::function<void(Result<Answer>)>;
   void ReadNow(const Credential& credential, Query&& query, ReadCallback&& done);

@@ -88,6 +88,14 @@ struct PasswordQuery {  // PasswordInfo
 struct MayReadQuery {  // std::monostate
   std::string key, end;
 };
+// These two ask whether some background work is still in progress, and the caller repeats them until it is not. The
+// answer (std::uint64_t) is 1 while it is. They are not authorized.
+struct RemovalQuery {  // The removal of the records that are compacted, up to `revision`. See store::Keyspace.
+  Revision revision = 0;
+};
+struct DefragmentQuery {  // The return of this node's disk space. See store::Sweeper.
+  bool starts = false;
+};
 
 using LeaseIds = std::vector<std::int64_t>;
 using Names = std::vector<std::string>;
@@ -105,7 +113,8 @@ struct PasswordInfo {
 
 using QueryKinds = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
                                 StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, PartQuery>;
+                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, PartQuery, RemovalQuery,
+ DefragmentQuery>;
 using AnswerKinds =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,

@@ -50,6 +50,7 @@ State::State(const MachineOptions& options, std::unique_ptr<store::WriteBuffer> 
       admission(options.group, spaces.desired_config(), access, alarms, level, sessions, *participant),
       kv(*timeline, sessions, fencing, options.limits_command_reads) {
   if (!sessions.empty()) cluster_time.HoldUntilFirstCommand();
+  timeline->AllowDeadRows([this] { return level.now() >= kDeadRowsLevel; });
 }
 
 Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store::Engine& engine) {

@@ -256,13 +256,14 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
   const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
   // As in etcd, the member that hits the quota raises the alarm and refuses the request.
   if (cost != 0 && OverQuota(cost)) {
+    if (IsShrinking() || IsPartOfLoad(command.body)) {
+      RefuseGrowth(deadline_ns, coord::errors::NoSpace(), std::move(command), std::move(done));
+      return;
+    }
     if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
         !std::holds_alternative<coord::PreparePart>(command.body)) {
-      auto refuse = [done = std::move(done)] { done(coord::errors::NoSpace()); };
-      // Compacted history counts until it has been removed. An alarm raised meanwhile would outlast its cause.
-      const bool shrinking = machine_.stats().keyspace.compaction_backlog != 0;
-      return shrinking || IsPartOfLoad(command.body) ? executor_.Post(std::move(refuse))
-                                                     : RaiseNoSpace(std::move(refuse));
+      RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
+      return;
     }
     RaiseNoSpace([] {});  // Apply then refuses the write in its session's order, unless it is a retry.
   }
@@ -320,6 +321,11 @@ bool GroupBackend::OverQuota(std::uint64_t cost) const {
   return quota_bytes_ != 0 && machine_.size_bytes() + cost >= static_cast<std::uint64_t>(quota_bytes_);
 }
 
+// Compacted history counts until it has been removed. An alarm raised meanwhile would outlast its cause.
+bool GroupBackend::IsShrinking() const {
+  return machine_.stats().keyspace.compaction_backlog != 0;
+}
+
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {
   const coord::Alarm alarm{self_.id, coord::AlarmType::kNoSpace};
   const std::vector<coord::Alarm> active = machine_.alarms();
@@ -359,7 +365,7 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
                      return ResubmitWhenUnlocked(options, *outcome, done);
                    }
-                   if (options.uses_quota && outcome->status.ok() && OverQuota(0))
+                   if (options.uses_quota && outcome->status.ok() && OverQuota(0) && !IsShrinking())
                      RaiseNoSpace([] {});  // Concurrent writes each passed the quota check.
                    outcome->index = result.index;
                    done(std::move(*outcome));

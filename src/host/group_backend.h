@@ -113,6 +113,7 @@ class GroupBackend final : public coord::MachineBackend {
   BlockedRequests& blocked_requests();
   void WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done);
   bool OverQuota(std::uint64_t cost) const;
+  bool IsShrinking() const;
   void RaiseNoSpace(std::function<void()> done);
   void UpdateRole();
   bool IsLearner() const;  // False for a read replica of the system group, which is never promoted.

@@ -53,13 +53,14 @@ TEST(GroupBackendTest, PutBeforeCompactedHistoryIsRemovedIsRefusedWithoutAnAlarm
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("c", 40'000)), "ok");
 }
 
-// Only the alarm can refuse a znode write, because the write must keep its place in its session's order.
-TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedRaisesTheAlarm) {
+TEST(GroupBackendTest, ZnodeWriteBeforeCompactedHistoryIsRemovedIsRefusedWithoutAnAlarm) {
   TestMember member;
   CompactWithoutRemoving(member);
+  const std::uint64_t znodes = member.machine->contents().znodes;
   const coord::ZnodeOp create{.type = coord::ZnodeOp::Type::kCreate, .path = "/big", .data = std::string(40'000, 'v')};
   member.ProposeAndWait(coord::WriteZnodes{{create}});
-  EXPECT_EQ(member.machine->alarms().size(), 1u);
+  EXPECT_EQ(member.machine->contents().znodes, znodes);
+  EXPECT_TRUE(member.machine->alarms().empty());
 }
 
 TEST(GroupBackendTest, ConcurrentPutsThatExceedTheQuotaSucceedAndRaiseTheAlarm) {

@@ -12,6 +12,7 @@
 
 #include "base/time_units.h"
 #include "load/cas_keys.h"
+#include "load/fill.h"
 #include "load/latency_histogram.h"
 #include "load/report.h"
 #include "load/server_link.h"
@@ -26,6 +27,7 @@ constexpr std::uint64_t kPauseAfterErrorNs = 10'000'000;
 constexpr std::uint64_t kConnectTimeoutNs = 2'000'000'000;
 constexpr std::uint64_t kPatienceNs = 60'000'000'000;  // without a single new key, before the load begins
 constexpr std::uint64_t kReachNs = 5'000'000'000;      // for the first member to be reached
+constexpr std::size_t kNoiseOffsets = 16 << 20;
 
 // SplitMix64: which keys are used need not surprise anybody, only spread.
 std::uint64_t NextRandom(std::uint64_t* state) {
@@ -53,6 +55,26 @@ class IdleWatch final : public net::ClientCallHandler {
   net::ClientCall* call_ = nullptr;
 };
 
+// Sends compactions without waiting for them, as Kubernetes does, and counts those that fail.
+class Compactions final : public net::ClientCallHandler {
+ public:
+  explicit Compactions(std::map<std::string, std::uint64_t>& errors) : errors_(errors) {}
+
+  void Send(ServerLink& link, std::int64_t revision) {
+    etcdserverpb::CompactionRequest request;
+    request.set_revision(revision);
+    if (link.Unary(client::path::kCompact, request.SerializeAsString(), this, kPatienceNs) == nullptr)
+      ++errors_["a compaction was not sent"];
+  }
+  void OnMessage(std::string_view) override {}
+  void OnDone(const net::CallEnd& end) override {
+    if (!end.status.ok()) ++errors_["compaction: " + ErrorKind(end.status)];
+  }
+
+ private:
+  std::map<std::string, std::uint64_t>& errors_;
+};
+
 class LoadRun {
  public:
   explicit LoadRun(const LoadOptions& options) : options_(options), reactor_(context_), timer_(context_) {}
@@ -66,6 +88,7 @@ class LoadRun {
       }
       cas_ = std::make_unique<CasKeys>(options_.keys, options_.value_bytes);
     }
+    if (options_.varies_values) noise_ = FillValue(0, 0, kNoiseOffsets + options_.value_bytes);
     for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);
     for (std::uint64_t i = 0; i < options_.keys; ++i) keys_.push_back(LoadKey(i, options_.key_bytes));
     for (int i = 0; i < options_.conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
@@ -73,9 +96,10 @@ class LoadRun {
     At(kReachNs, [this] { CheckReached(); });
     context_.run();
     phase_ = Phase::kEnd;
-    connections_.clear();  // ends what is still open
+    LoadReport report = report_;
+    connections_.clear();  // ends what is still open, which is no error of the server
     if (!failure_.ok()) return failure_;
-    return std::move(report_);
+    return report;
   }
 
  private:
@@ -156,11 +180,41 @@ class LoadRun {
   void BeginLoad() {
     phase_ = Phase::kLoad;
     for (const auto& connection : connections_) connection->Start();
+    if (options_.operations != 0) {
+      if (options_.warmup_operations == 0) BeginWindow();
+      CheckProgress();
+      return;
+    }
     At(SecondsToNs(options_.warmup_seconds), [this] {
-      if (Status begun = window_.usage.Begin(options_.pids); !begun.ok()) return Fail(std::move(begun));
-      window_.begin_ns = Reactor::NowNs();
+      BeginWindow();
       At(SecondsToNs(options_.seconds), [this] { EndWindow(); });
     });
+  }
+
+  // No operation ends while no member can be reached, so a run that counts them would wait for ever.
+  void CheckProgress() {
+    At(kPatienceNs, [this, before = operations_] {
+      if (operations_ == before) {
+        Fail(Status::Unavailable("no operation has ended for a minute"));
+      } else {
+        CheckProgress();
+      }
+    });
+  }
+
+  void BeginWindow() {
+    if (Status begun = window_.usage.Begin(options_.pids); !begun.ok()) Fail(std::move(begun));
+    window_.begin_ns = Reactor::NowNs();
+  }
+
+  // Failed operations count too, so that a run ends even if the server refuses them all.
+  void CountOperation(const Slot& slot) {
+    ++operations_;
+    if (options_.compact_every != 0 && operations_ % options_.compact_every == 0)
+      compactions_.Send(slot.connection_.link, FloorOf(slot));
+    if (options_.operations == 0) return;
+    if (operations_ == options_.warmup_operations) BeginWindow();
+    if (operations_ == options_.warmup_operations + options_.operations) EndWindow();
   }
 
   void EndWindow() {
@@ -199,13 +253,23 @@ class LoadRun {
     return true;
   }
 
+  // Such a value compresses about as well as a Kubernetes object.
+  void VaryValue(std::string* value) {
+    value->assign(noise_, NextRandom(&random_) % kNoiseOffsets, options_.value_bytes / 3);
+    value->resize(options_.value_bytes, '.');
+  }
+
   std::string RequestOf(const Slot& slot) {
     const std::string& key = keys_[slot.key_];
     if (slot.kind_ == LoadKind::kCompareAndPut) return cas_->Encode(slot.key_, key, NextRandom(&random_));
     if (slot.kind_ == LoadKind::kPut) {
       messages_.put.set_key(key);
-      messages_.put.set_value(cas_ != nullptr ? std::string(cas_->ValueFor(NextRandom(&random_)))
-                                              : LoadValue(key, options_.value_bytes));
+      if (options_.varies_values) {
+        VaryValue(messages_.put.mutable_value());
+      } else {
+        messages_.put.set_value(cas_ != nullptr ? std::string(cas_->ValueFor(NextRandom(&random_)))
+                                                : LoadValue(key, options_.value_bytes));
+      }
       return messages_.put.SerializeAsString();
     }
     messages_.range.set_key(key);
@@ -255,6 +319,7 @@ class LoadRun {
     if (!kind.empty()) ++report_.errors[kind];
     if (cas_ != nullptr && !end.status.ok()) cas_->MarkUncertain(slot.key_);
     if (cas_ != nullptr && (kind.empty() || phase_ != Phase::kFill)) cas_->Release(slot.key_);
+    if (phase_ == Phase::kLoad) CountOperation(slot);
     if (phase_ == Phase::kFill && kind.empty() && ++fill_.done == keys_.size()) BeginLoad();
     if (phase_ == Phase::kFill && !kind.empty()) fill_.again.push_back(slot.key_);
     if (phase_ == Phase::kFill && IsPermanentError(end.status)) Fail(end.status);
@@ -280,6 +345,9 @@ class LoadRun {
     LatencyHistogram latencies;
   } window_;
   LoadReport report_;
+  Compactions compactions_{report_.errors};
+  std::uint64_t operations_ = 0;  // That have ended since the fill.
+  std::string noise_;
   Status failure_;
   std::uint64_t random_ = 1;
   std::map<std::string, std::int64_t> floors_;  // by space: each has its own revisions

@@ -27,9 +27,14 @@ struct LoadOptions {
   int inflight = 1;
   double seconds = 5;
   double warmup_seconds = 1;
+  // If `operations` is not zero, these two counts take the place of the two times.
+  std::uint64_t operations = 0;
+  std::uint64_t warmup_operations = 0;
+  std::uint64_t compact_every = 0;  // After so many operations, the history is compacted. Zero means never.
   std::uint64_t keys = 1000;
   std::size_t key_bytes = 16;
   std::size_t value_bytes = 128;
+  bool varies_values = false;  // Each put has another value, of which a third is random. For LoadKind::kPut.
   bool serializable = false;  // reads from the asked member's state
   bool hold_watch = false;    // Each connection keeps a watch open, on a key that is never written.
   double timeout_seconds = 5;
@@ -47,8 +52,9 @@ struct LoadReport : WindowUsage {
   std::uint64_t wrong = 0;                      // answers that were not right: an error of the server
 
   double ops_per_second() const { return seconds > 0 ? static_cast<double>(ops) / seconds : 0; }
-  double server_cpu_us_per_op() const { return ops > 0 ? server_cpu_seconds * 1e6 / static_cast<double>(ops) : 0; }
-  double client_cpu_us_per_op() const { return ops > 0 ? client_cpu_seconds * 1e6 / static_cast<double>(ops) : 0; }
+  double per_op(double total) const { return ops > 0 ? total / static_cast<double>(ops) : 0; }
+  double server_cpu_us_per_op() const { return per_op(server_cpu_seconds * 1e6); }
+  double client_cpu_us_per_op() const { return per_op(client_cpu_seconds * 1e6); }
 };
 
 // UNAVAILABLE when no member can be reached or a server process is gone.

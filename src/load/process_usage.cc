@@ -30,6 +30,15 @@ std::uint64_t MachineDiskWriteBytes() {
   return 0;
 }
 
+// Returns zero if the process is gone, which UsageOf reports.
+double MainThreadSeconds(int pid) {
+  std::ifstream file("/proc/" + std::to_string(pid) + "/task/" + std::to_string(pid) + "/stat");
+  std::string line;
+  std::getline(file, line);
+  const Result<ProcessUsage> usage = ParseProcessStat(line);
+  return usage.ok() ? usage->cpu_seconds : 0;
+}
+
 }  // namespace
 
 Result<std::vector<int>> ParsePids(std::string_view list) {
@@ -96,6 +105,8 @@ Status UsageWindow::Begin(const std::vector<int>& server_pids) {
   if (!servers.ok()) return servers.status();
   pids_ = server_pids;
   servers_ = *servers;
+  main_thread_seconds_.clear();
+  for (const int pid : pids_) main_thread_seconds_.push_back(MainThreadSeconds(pid));
   own_seconds_ = OwnCpuSeconds();
   machine_seconds_ = MachineBusySeconds();
   disk_write_bytes_ = MachineDiskWriteBytes();
@@ -108,6 +119,10 @@ Result<WindowUsage> UsageWindow::End() const {
   WindowUsage usage;
   usage.client_cpu_seconds = OwnCpuSeconds() - own_seconds_;
   usage.server_cpu_seconds = servers->cpu_seconds - servers_.cpu_seconds;
+  for (std::size_t i = 0; i < pids_.size(); ++i) {
+    const double seconds = MainThreadSeconds(pids_[i]) - main_thread_seconds_[i];
+    usage.main_thread_cpu_seconds = std::max(usage.main_thread_cpu_seconds, seconds);
+  }
   usage.server_resident_bytes = servers->resident_bytes;
   usage.machine_disk_write_bytes = MachineDiskWriteBytes() - disk_write_bytes_;
   usage.other_cpu_seconds =

@@ -32,6 +32,7 @@ double MachineBusySeconds();  // of all processors together, since boot
 struct WindowUsage {
   double client_cpu_seconds = 0;
   double server_cpu_seconds = 0;
+  double main_thread_cpu_seconds = 0;  // The largest among the servers' first threads.
   std::uint64_t server_resident_bytes = 0;  // at its end
   double other_cpu_seconds = 0;             // of whatever else ran on this machine: the noise
   std::uint64_t machine_disk_write_bytes = 0;
@@ -46,6 +47,7 @@ class UsageWindow {
  private:
   std::vector<int> pids_;
   ProcessUsage servers_;
+  std::vector<double> main_thread_seconds_;
   double own_seconds_ = 0;
   double machine_seconds_ = 0;
   std::uint64_t disk_write_bytes_ = 0;

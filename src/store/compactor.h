@@ -1,13 +1,16 @@
-// Compactor: removes the records that compaction of revisions does not keep, in bounded steps, behind everyone's back.
+// Compactor removes the records that compaction of revisions does not keep, in steps between the requests.
 //
-// One for each keyspace, owned by it. Thread rule: the owner's thread; rows are read in the pool. Reads do not depend
-// on how far it is: they look only at what every compaction so far keeps.
+// Each keyspace has one. Not thread-safe: use it on the engine's executor. Reads do not depend on its progress, because
+// they look only at what every compaction so far keeps.
 //
-// One pass covers the records of [the compaction before, at]: only keys with one in there can have something to drop,
-// as every other key was left with the one record that is still its newest. Records are removed in ascending order and
-// those from before the range no later than their successors, so a crash in between never leaves a key whose newest
-// record is a wrong one; the next life takes the pass up again from its start (LocalState::compacted). Many in a row go
-// as one range: a record that is kept ends such a run, and so does one of another model.
+// One pass scans the rows of [the compaction before, at]. Only a key with a record in that range can have something to
+// drop, because every other key was left with its newest record. The key's older records are not read: the index knows
+// their hashes. Records are removed in ascending order, and those from before the range no later than their successors.
+// So a crash never leaves a key whose newest record is a wrong one, and the next incarnation repeats the pass
+// (LocalState::compacted).
+//
+// A long run of removed rows is deleted as one range. A record that is kept ends a run, and so does one of another
+// model. The other rows go into dead lists (store/dead_lists.h), or are deleted one by one where that is not allowed.
 #pragma once
 
 #include <cstdint>
@@ -22,21 +25,22 @@ namespace quorate::store {
 
 class Compactor {
  public:
-  // Between two turns, so that requests have the loop, the disk and most of a core meanwhile: at most 128,000 rows a
-  // second, more than can be written.
-  static constexpr std::uint64_t kPauseNs = 2'000'000;
+  static constexpr std::uint64_t kPauseNs = 2'000'000;  // Between two steps, so that requests are served meanwhile.
 
   explicit Compactor(KeyspaceState& parts) : parts_(parts), timeline_(parts.timeline) {}
 
   // Something is to be done, or may be.
   void Wake();
   Revision behind() const;
+  bool IsRemoving(Revision at) const;  // See Keyspace.
   std::uint64_t records_removed() const { return records_removed_; }
 
  private:
   struct Row {
-    RecordKey key;
-    std::string row;
+    DeadRecord record;
+    bool is_own = false;  // The other fields are set only for a record of this model.
+    std::uint64_t hash = 0;
+    std::string user_key;
   };
   struct Chunk {
     std::vector<Row> rows;
@@ -44,20 +48,25 @@ class Compactor {
   };
   struct Step;
 
+  static Status ReadRows(const EngineView& view, Model model, Revision first, std::size_t rows_max, Chunk* chunk);
+
   void BeginPass();
   void ReadChunk();
-  void Judge(std::shared_ptr<std::vector<Row>> rows, std::size_t from);
-  void Take(const Row& row, bool keep, Step* step);
-  void LoadOlder(std::shared_ptr<Step> step, std::function<void()> next);
+  void RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from);
+  std::size_t TakeStepRows();
+  bool Prune(const Row& row, Step* step);
+  void Take(const Row& row, Step* step);
+  void Remove(const Step& step);
+  void EndPass();
   void Retry(std::function<void()> what);
-  std::function<void()> Guarded(std::function<void()> what);
 
   KeyspaceState& parts_;
   TimelineState& timeline_;
   bool running_ = false;
   Revision first_ = 0;  // the pass covers the records of [first_, at_]
   Revision at_ = 0;
-  Revision next_ = 0;  // not yet read
+  Revision next_ = 0;                   // not yet read
+  std::uint64_t written_at_step_ = 0;  // TimelineState::records_written at the last step.
   std::uint64_t records_removed_ = 0;
 };
 

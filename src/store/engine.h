@@ -52,6 +52,7 @@ enum class Table : std::uint8_t {
   kRole = 14,        // name -> permissions
   kToken = 15,       // log index -> user, digest of the secret, deadline
   kSpace = 16,       // the fleet's spaces and nodes; in a space, its charter: coord/space/
+  kDead = 31,        // this member's lists of the rows of kKv and kValue that no longer count: store/dead_lists.h
   kKv = 32,          // revision and sub-revision -> record, without its value when that is large
   kValue = 33,       // revision and sub-revision -> the large value
 };
@@ -61,6 +62,7 @@ enum class Table : std::uint8_t {
 constexpr bool IsReplicated(Table table) {
   switch (table) {
     case Table::kLocal:
+    case Table::kDead:
       return false;
     case Table::kMeta:
     case Table::kZnode:
@@ -102,6 +104,10 @@ inline constexpr auto kReplicatedTables = [] {
   return all;
 }();
 
+// The history is swept in regions of this many revisions (store/dead_lists.h). An engine should keep each large region
+// in files of its own. The number is part of the disk format.
+inline constexpr Revision kRegionRevisions = 1 << 16;
+
 struct TableWrite {
   Table table = Table::kLocal;
   std::string key;
@@ -117,7 +123,7 @@ using RowVisitor = std::function<void(Table table, std::string_view key, const B
 struct EngineBatch {
   LogIndex applied;                // what the tables cover once this batch is in; never goes back
   std::vector<TableWrite> writes;  // ascending by (table, key), each once
-  std::vector<TableRange> erased;  // removed first; ascending, apart from each other; none holds a key that is written
+  std::vector<TableRange> erased;  // removed first; ascending, apart from each other; none holds a key that gets a value
   // Writes that follow `writes`, made as they are visited, so that the many rows of a batch are not in memory twice.
   std::function<void(const RowVisitor& visit)> more = nullptr;
   std::uint64_t bytes = 0;  // about how large it is
@@ -187,6 +193,9 @@ class Engine {
   // Of a state that covers the log up to `last`. REQUIRES that nothing is written meanwhile, but through the install.
   virtual std::unique_ptr<EngineInstall> BeginInstall(LogIndex last) = 0;
   virtual EngineStats stats() const = 0;
+  // Starts to free the disk space of all rows that are deleted by now. Otherwise the engine chooses its own time.
+  virtual void ReclaimSpace() {}
+  virtual bool is_reclaiming_space() const { return false; }
   // Expires with the engine: for who may outlive it.
   std::weak_ptr<const bool> life() const { return life_; }
 

@@ -18,7 +18,7 @@ const ImageReader::Above& ImageReader::above() {
   if (above_) return *above_;
   Above above;
   for (const auto& batch : image_.above) {
-    EngineBatch built = batch->Build();
+    EngineBatch built = batch->Build(SealedBatch::Sweeps::kLeftOut);
     above.erased.insert(above.erased.end(), std::make_move_iterator(built.erased.begin()),
                         std::make_move_iterator(built.erased.end()));
     std::vector<TableWrite> writes = std::move(built).TakeAll();
@@ -43,8 +43,8 @@ bool ImageReader::Erased(Table table, std::string_view key) const {
   });
 }
 
-Status ImageReader::Scan(Table table, std::string_view begin, std::string_view end,
-                         const std::function<bool(std::string_view, std::string_view)>& visit) {
+Status ImageReader::ScanWithDeadRows(Table table, std::string_view begin, std::string_view end,
+                                     const ScanVisitor& visit) {
   const std::vector<TableWrite>& writes = above().writes;
   auto next = std::lower_bound(writes.begin(), writes.end(), std::pair(table, begin),
                                [](const TableWrite& write, const auto& place) {

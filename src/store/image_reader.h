@@ -1,4 +1,4 @@
-// ImageReader: the tables of a pinned Image, the engine's view and what lies above it merged.
+// ImageReader: the tables of a pinned Image, the engine's view and what lies above it merged, without dead rows.
 //
 // Used by snapshots, by the hash of the keyspace and by tests. Thread rule: any thread, one call at a time; it blocks.
 #pragma once
@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "store/dead_lists.h"
 #include "store/write_buffer.h"
 
 namespace quorate::store {
@@ -15,11 +16,14 @@ namespace quorate::store {
 class ImageReader {
  public:
   explicit ImageReader(Image image) : image_(std::move(image)) {}
+  ImageReader(const ImageReader&) = delete;
+  ImageReader& operator=(const ImageReader&) = delete;
 
   const Image& image() const { return image_; }
   // As EngineView::Scan.
-  Status Scan(Table table, std::string_view begin, std::string_view end,
-              const std::function<bool(std::string_view key, std::string_view value)>& visit);
+  Status Scan(Table table, std::string_view begin, std::string_view end, const ScanVisitor& visit) {
+    return filter_.Scan(table, begin, end, visit);
+  }
 
  private:
   // What lies above the view: per place the last word, and the ranges that are gone.
@@ -28,11 +32,13 @@ class ImageReader {
     std::vector<TableRange> erased;
   };
 
+  Status ScanWithDeadRows(Table table, std::string_view begin, std::string_view end, const ScanVisitor& visit);
   const Above& above();
   bool Erased(Table table, std::string_view key) const;
 
   Image image_;
   std::optional<Above> above_;
+  DeadRowFilter filter_{std::bind_front(&ImageReader::ScanWithDeadRows, this)};
 };
 
 }  // namespace quorate::store

@@ -1,8 +1,11 @@
 #include "store/key_index.h"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstring>
+#include <span>
+#include <utility>
 
 #include "absl/hash/hash.h"
 #include "absl/strings/string_view.h"
@@ -14,6 +17,37 @@ namespace {
 
 constexpr std::uint64_t kAllocationBytes = 16;  // of the allocator, about, for each object
 constexpr std::uint64_t kOrderedBytes = 12;     // a pointer in a tree whose nodes are three quarters full
+
+struct SortEntry {
+  std::uint64_t digit = 0;  // Eight bytes of the key, padded with zeros. They compare like the bytes.
+  KeyHistory* history = nullptr;
+};
+
+// Sorts keys that are equal before `offset`. Comparing the keys themselves would miss the CPU cache each time, so this
+// sorts by copies of their next eight bytes, and then each group in which those are equal.
+void SortKeys(std::span<SortEntry> entries, std::size_t offset) {
+  constexpr std::size_t kEntriesMin = 8;
+  constexpr std::size_t kOffsetMax = 256;  // Bounds the depth of the recursion.
+  if (entries.size() < kEntriesMin || offset >= kOffsetMax) {
+    std::ranges::sort(entries, {}, [](const SortEntry& entry) { return entry.history->key(); });
+    return;
+  }
+
+  for (SortEntry& entry : entries) {
+    const std::string_view key = entry.history->key();
+    std::array<char, sizeof entry.digit> bytes{};
+    if (offset < key.size()) key.copy(bytes.data(), bytes.size(), offset);
+    entry.digit = __builtin_bswap64(std::bit_cast<std::uint64_t>(bytes));
+  }
+  if (!std::ranges::is_sorted(entries, {}, &SortEntry::digit)) std::ranges::sort(entries, {}, &SortEntry::digit);
+
+  for (auto first = entries.begin(); first != entries.end();) {
+    const auto differs = [digit = first->digit](const SortEntry& entry) { return entry.digit != digit; };
+    const auto end = std::find_if(first, entries.end(), differs);
+    if (end - first > 1) SortKeys({first, end}, offset + sizeof first->digit);
+    first = end;
+  }
+}
 
 }  // namespace
 
@@ -44,7 +78,7 @@ std::unique_ptr<KeyHistory> KeyHistory::Make(std::string_view key) {
 }
 
 void KeyHistory::Append(Point point, const NewestMeta& meta) {
-  CHECK(newest_.key() < point.key()) << "record at " << point.revision << " appended after " << newest_.revision;
+  CHECK(newest_.key() < point.key()) << "record at " << point.key().revision << " appended after " << newest_.key().revision;
   if (newest_.revision != 0) older_.Append(newest_);
   newest_ = point;
   meta_ = meta;
@@ -99,6 +133,7 @@ std::size_t KeyIndex::Hash::operator()(std::string_view key) const {
 
 KeyIndex::~KeyIndex() {
   for (KeyHistory* history : ordered_) delete history;
+  for (KeyHistory* history : unordered_) delete history;
 }
 
 KeyHistory* KeyIndex::Find(std::string_view key) const {
@@ -111,7 +146,21 @@ void KeyIndex::Insert(std::unique_ptr<KeyHistory> history) {
   const bool fresh = by_key_.insert(history.get()).second;
   CHECK(fresh) << "a key of " << history->key().size() << " bytes is indexed twice";
   key_bytes_ += history->key().size();
-  ordered_.insert(ordered_.end(), history.release());  // right where keys come in order, harmless where not
+  if (is_loading_) {
+    unordered_.push_back(history.release());
+  } else {
+    ordered_.insert(ordered_.end(), history.release());  // right where keys come in order, harmless where not
+  }
+}
+
+void KeyIndex::EndLoad() {
+  std::vector<SortEntry> entries;
+  entries.reserve(unordered_.size());
+  for (KeyHistory* history : std::exchange(unordered_, {})) entries.push_back({0, history});
+  SortKeys(entries, 0);
+
+  for (const SortEntry& entry : entries) ordered_.insert(ordered_.end(), entry.history);
+  is_loading_ = false;
 }
 
 void KeyIndex::Erase(KeyHistory* history) {

@@ -4,8 +4,8 @@
 // One for each model, owned by Timeline. Thread rule: the owner's thread. A rebuilt view: everything in it comes from
 // the kKv table.
 //
-// Memory: a key costs its KeyHistory (56 bytes and the key's own), and its places in the two structures (about 30); an
-// older record 16 bytes. docs/reference/performance.md has the measured numbers.
+// Memory: a key costs its KeyHistory (64 bytes and the key's own), and its places in the two structures (about 30); an
+// older record 20 bytes. docs/reference/performance.md has the measured numbers.
 //
 // Invariants, per key: the points rise in (revision, sub); none is missing between the oldest and the newest; there is
 // at least one. Above the engine's rows only background compaction makes a difference: it takes points away first.
@@ -24,15 +24,19 @@
 
 namespace quorate::store {
 
-// One record's place and what can be told without reading it; 16 bytes.
-struct Point {
+// One record's place and what can be told without reading it. It is packed, because there are so many: copy `revision`
+// rather than binding a reference to it.
+struct [[gnu::packed]] alignas(4) Point {
   Revision revision = 0;
   std::uint32_t tombstone : 1 = 0;
   std::uint32_t sub : 31 = 0;
-  std::uint32_t record_size = 0;  // of the record in one piece, without its table key
+  std::uint32_t record_size : 31 = 0;  // of the record in one piece, without its table key
+  std::uint32_t apart : 1 = 0;         // The value has a row of kValue.
+  std::uint32_t row_crc = 0;           // Of its row of kKv. Compaction takes the row's hash from this.
 
   RecordKey key() const { return {revision, sub}; }
 };
+static_assert(sizeof(Point) == 20);
 
 // What the newest record says besides its value; of a tombstone: nothing.
 struct NewestMeta {
@@ -93,7 +97,7 @@ class KeyHistory {
   NewestMeta meta_;
   Points older_;
 };
-static_assert(sizeof(KeyHistory) == 56);
+static_assert(sizeof(KeyHistory) == 64);
 
 class KeyIndex {
  public:
@@ -106,6 +110,11 @@ class KeyIndex {
   void ExpectFind(std::string_view key) const { by_key_.prefetch(key); }
   // REQUIRES the key to be absent, and `history` to have a point.
   void Insert(std::unique_ptr<KeyHistory> history);
+  // While a timeline opens, Insert leaves the keys unordered, and ForEach does not see them. One sort at the end is
+  // much cheaper than inserting them into the tree in random order.
+  void BeginLoad() { is_loading_ = true; }
+  void EndLoad();
+  bool is_loading() const { return is_loading_; }
   void Erase(KeyHistory* history);
   std::size_t size() const { return by_key_.size(); }
   // What all of it takes: counted for the objects, estimated for the two structures.
@@ -153,6 +162,8 @@ class KeyIndex {
 
   absl::flat_hash_set<KeyHistory*, Hash, Equal> by_key_;
   absl::btree_set<KeyHistory*, Less> ordered_;  // owns
+  std::vector<KeyHistory*> unordered_;  // Owns the keys until EndLoad.
+  bool is_loading_ = false;
   std::uint64_t key_bytes_ = 0;
   std::int64_t older_points_ = 0;
 };

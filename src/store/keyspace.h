@@ -85,6 +85,7 @@ struct KeyspaceStats {
   std::uint64_t pins = 0;
   std::uint64_t compaction_backlog = 0;  // Compacted revisions whose records are not yet removed.
   // The remaining fields cover the whole timeline.
+  std::uint64_t dead_bytes = 0;  // Of removed records whose rows are still on the disk.
   std::uint64_t index_bytes = 0;
   std::uint64_t cache_bytes = 0;
   std::uint64_t cold_loads = 0;      // Asynchronous loads from the engine.
@@ -140,6 +141,9 @@ class Keyspace {
   // Keeps `at` readable for `owner` across later compactions (store/revision_pins.h). Call it before each read. Returns
   // false if `at` is not readable, as after the loss of the pin.
   virtual bool PinRevision(const std::shared_ptr<const void>& owner, Revision at) = 0;
+  // Returns whether size_bytes() still counts records that a compaction at `at` or below has removed for readers. It
+  // ignores the records that a pin keeps.
+  virtual bool IsRemoving(Revision at) const = 0;
   virtual void DropCompactedPins() = 0;  // Lets the removal of all compacted records proceed.
 
   // Returns a CRC-32C over this model's rows of kKv, up to revision `at`, that compaction at compact_revision() keeps.

@@ -114,7 +114,8 @@ std::vector<KeyVersion> ModelKeyspace::VersionsOf(std::string_view key, std::siz
   const KeyHistory* history = state_.index.Find(key);
   const Point* point = history == nullptr ? nullptr : &history->newest();
   while (point != nullptr && versions.size() < limit) {
-    versions.push_back({point->revision, point->tombstone != 0 ? 0 : std::max(point->revision, compact_revision())});
+    const Revision written = point->revision;
+    versions.push_back({written, point->tombstone != 0 ? 0 : std::max(written, compact_revision())});
     point = point->revision > compact_revision() ? history->At(point->revision - 1) : nullptr;
   }
   return versions;
@@ -164,7 +165,10 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   std::optional<Record> record = DecodeRecord(encoded);
   CHECK(record.has_value());
   const KeyValue& kv = record->kv;
-  const Point point{key.revision, record->tombstone, key.sub, static_cast<std::uint32_t>(encoded.size())};
+  const auto size = static_cast<std::uint32_t>(encoded.size());
+  const WriteBuffer::AddedRow row = timeline().buffer.AddRecord(key, encoded);
+  const Point point{key.revision, record->tombstone, key.sub, size, row.apart, row.crc};
+  ++timeline().records_written;
   Bytes replaced;
   if (history != nullptr && history->alive()) {
     transaction.Supersede(*history);
@@ -175,10 +179,9 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   if (record->tombstone) {
     timeline().cache.Remove(history);
   } else {
-    timeline().cache.Put(history, encoded);
+    timeline().cache.Put(history, std::move(encoded));
   }
   transaction.events.emplace_back(EventOf(*std::move(record))).replaced = std::move(replaced);
-  timeline().buffer.AddRecord(key, std::move(encoded));
 }
 
 // A put follows four pointers, each of which usually misses the CPU cache. Taking each step for a batch of keys lets
@@ -271,6 +274,7 @@ KeyspaceStats ModelKeyspace::stats() const {
   stats.pins = state_.pins.size();
   stats.compaction_backlog = static_cast<std::uint64_t>(compactor_.behind());
   for (const KeyIndex& index : timeline().indexes) stats.index_bytes += index.memory_bytes();
+  stats.dead_bytes = timeline().sweeper.dead_bytes();
   stats.cache_bytes = timeline().cache.bytes();
   stats.cold_loads = timeline().cold_loads;
   stats.blocking_reads = timeline().blocking_reads;

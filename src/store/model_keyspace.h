@@ -49,6 +49,7 @@ class ModelKeyspace final : public Keyspace {
   bool Delete(std::string_view key, std::string_view model_data) override;
   void Compact(Revision at) override;
   bool PinRevision(const std::shared_ptr<const void>& owner, Revision at) override;
+  bool IsRemoving(Revision at) const override { return compactor_.IsRemoving(at); }
   void DropCompactedPins() override { state_.pins.ChargeDelay(compact_revision(), RevisionPins::kDelayMaxNs); }
 
   std::uint32_t Hash(Revision at) const override;

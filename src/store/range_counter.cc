@@ -32,12 +32,25 @@ std::optional<std::int64_t> RangeCounter::Segment::KnownCount(Revision at) const
   return cached == cache.end() ? std::nullopt : std::optional(cached->live);
 }
 
+// A key's last record need not have changed the count. A `changed` that is too high only makes some counts slower.
+void RangeCounter::CountLoadedKeys() {
+  Segment* segment = &segments_.begin()->second;
+  index_.ForEach("", kUnboundedEnd, [&](const KeyHistory& history) {
+    if (segment->keys == segment_keys_max_ * 3 / 4) {
+      segment = &segments_.emplace_hint(segments_.end(), history.key(), Segment{})->second;
+    }
+    ++segment->keys;
+    if (history.alive()) ++segment->live;
+    segment->changed = std::max(segment->changed, history.newest().key().revision);
+  });
+}
+
 void RangeCounter::AddKey(const KeyHistory& history) {
   const auto found = SegmentOf(history.key());
   Segment& segment = found->second;
   if (history.alive()) {
     ++segment.live;
-    segment.changed = std::max(segment.changed, history.newest().revision);
+    segment.changed = std::max(segment.changed, history.newest().key().revision);
   }
   if (++segment.keys > segment_keys_max_) Split(found);
 }
@@ -45,7 +58,7 @@ void RangeCounter::AddKey(const KeyHistory& history) {
 void RangeCounter::ToggleKey(const KeyHistory& history) {
   Segment& segment = SegmentOf(history.key())->second;
   segment.live += history.alive() ? 1 : -1;
-  segment.changed = std::max(segment.changed, history.newest().revision);
+  segment.changed = std::max(segment.changed, history.newest().key().revision);
 }
 
 void RangeCounter::RemoveKey(std::string_view key) {

@@ -24,9 +24,10 @@ namespace quorate::store {
 
 class RangeCounter {
  public:
-  // REQUIRES: `index` is empty, and each later change to it is reported here.
+  // REQUIRES: `index` is empty, and each change to it after CountLoadedKeys is reported here.
   RangeCounter(const KeyIndex& index, std::size_t segment_keys_max);
 
+  void CountLoadedKeys();  // Call it once, after KeyIndex::EndLoad.
   // Reports that the index has a new key. Call it after the insertion.
   void AddKey(const KeyHistory& history);
   // Reports that the newest record of a known key has deleted it or created it again.

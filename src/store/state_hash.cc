@@ -20,8 +20,16 @@ std::uint64_t RecordHash(Table table, std::string_view key, std::string_view val
 }
 
 std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::string_view value) {
-  const std::uint64_t checksums = (static_cast<std::uint64_t>(key_crc) << 32) | Crc32c(value);
+  return RecordHash(table, key_crc, Crc32c(value));
+}
+
+std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::uint32_t value_crc) {
+  const std::uint64_t checksums = (static_cast<std::uint64_t>(key_crc) << 32) | value_crc;
   return Mix(checksums + static_cast<std::uint64_t>(table) * 0x9e3779b97f4a7c15);
+}
+
+std::uint64_t RecordRowHash(RecordKey key, std::uint32_t row_crc) {
+  return RecordHash(Table::kKv, Crc32c(EncodedRecordKey(key).view()), row_crc);
 }
 
 }  // namespace quorate::store

@@ -10,10 +10,13 @@
 #include <string_view>
 
 #include "store/engine.h"
+#include "store/record.h"
 
 namespace quorate::store {
 
 std::uint64_t RecordHash(Table table, std::string_view key, std::string_view value);
 std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::string_view value);  // Given Crc32c(key).
+std::uint64_t RecordHash(Table table, std::uint32_t key_crc, std::uint32_t value_crc);
+std::uint64_t RecordRowHash(RecordKey key, std::uint32_t row_crc);  // Of a row of kKv, given its Crc32c.
 
 }  // namespace quorate::store

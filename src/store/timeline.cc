@@ -10,6 +10,8 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/crc32c.h"
+#include "store/dead_lists.h"
 #include "store/model_keyspace.h"
 #include "store/state_hash.h"
 #include "store/timeline_state.h"
@@ -145,7 +147,10 @@ class TimelineImpl final : public Timeline {
 
   void Start() override {
     for (const auto& keyspace : keyspaces_) keyspace->Start();
+    state_.sweeper.SweepDueRegions();
   }
+  void AllowDeadRows(std::function<bool()> is_allowed) override { state_.allows_dead_rows = std::move(is_allowed); }
+  Sweeper& sweeper() override { return state_.sweeper; }
   void Retire() override { state_.lifetime.End(); }
   Keyspace& keyspace(Model model) override { return *keyspaces_[model]; }
   Revision revision() const override { return state_.revision; }
@@ -182,14 +187,15 @@ Status TimelineImpl::LoadRecord(std::string_view table_key, std::string_view enc
   const RecordKey key = DecodeRecordKey(table_key);
   const std::optional<RecordRow> row = DecodeRow(encoded);
   if (!row || row->revision != key.revision) return WhyUnread(key, encoded);
-  const Point point{key.revision, row->tombstone, key.sub, static_cast<std::uint32_t>(row->record_size)};
+  const auto size = static_cast<std::uint32_t>(row->record_size);
+  const Point point{key.revision, row->tombstone, key.sub, size, row->apart, Crc32c(encoded)};
   KeyspaceState& keyspace = keyspaces_[row->model]->state();
   KeyHistory* const history = keyspace.index.Find(row->key);
   if (point.revision <= 0 || (history != nullptr && point.key() <= history->newest().key()))
     return WhyUnread(key, encoded);
   keyspace.Add(history, row->key, point, {row->create, row->version, row->lease});
   state_.revision = key.revision;
-  loaded_hash_ += RecordHash(Table::kKv, table_key, encoded);
+  loaded_hash_ += RecordHash(Table::kKv, Crc32c(table_key), point.row_crc);
   return {};
 }
 
@@ -197,6 +203,8 @@ Status TimelineImpl::LoadAll() {
   const std::shared_ptr<const EngineView> view = state_.buffer.engine().Pin();
   for (const auto& keyspace : keyspaces_) RETURN_IF_ERROR(keyspace->Load(*view));
   RETURN_IF_ERROR(LoadRevision(*view, kAllocatedRevisionKey, &allocated_revision_));
+  RETURN_IF_ERROR(state_.sweeper.Load(*view));
+  for (KeyIndex& index : state_.indexes) index.BeginLoad();
   const std::uint64_t expected = state_.buffer.local().records;
   std::uint64_t records = 0;
   // Nearly every lookup in a large index misses the CPU cache. Rows are indexed in batches, so that the misses overlap.
@@ -210,7 +218,8 @@ Status TimelineImpl::LoadAll() {
     return {};
   };
   Status read;
-  const Status scanned = view->Scan(Table::kKv, {}, {}, [&](std::string_view table_key, std::string_view encoded) {
+  DeadRowFilter rows(ScanOf(*view));
+  const Status scanned = rows.Scan(Table::kKv, {}, {}, [&](std::string_view table_key, std::string_view encoded) {
     if (const std::optional<RecordRow> row = DecodeRow(encoded)) state_.indexes[row->model].ExpectFind(row->key);
     batch.at(batched++) = std::pair(table_key, encoded);
     if (batched == batch.size()) read = index_batch();
@@ -222,6 +231,10 @@ Status TimelineImpl::LoadAll() {
   if (records != expected) {
     return Status::DataLoss("the keyspace holds " + std::to_string(records) + " records, written were " +
                             std::to_string(expected));
+  }
+  for (const auto& keyspace : keyspaces_) {
+    keyspace->state().index.EndLoad();
+    keyspace->state().range_counter.CountLoadedKeys();
   }
   if (progress_) progress_(records, expected);
   for (const auto& keyspace : keyspaces_) state_.revision = std::max(state_.revision, keyspace->compact_revision());
@@ -465,6 +478,7 @@ Bytes TimelineState::ReadBlocking(RecordKey key) {
 KeyHistory* KeyspaceState::Add(KeyHistory* history, std::string_view key, const Point& point, const NewestMeta& meta) {
   const std::uint64_t size = SizeOf(point);
   size_bytes += size;
+  timeline.sweeper.AddLive(point.revision, size);
   if (point.revision >= timeline.buffer.local().compacted[model]) counts.Add(point.revision);
   if (history != nullptr && history->alive()) {
     size_in_use_bytes -= SizeOf(history->newest());
@@ -478,14 +492,14 @@ KeyHistory* KeyspaceState::Add(KeyHistory* history, std::string_view key, const 
     const bool was_alive = history->alive();
     history->Append(point, meta);
     index.CountOlder(1);
-    if (history->alive() != was_alive) range_counter.ToggleKey(*history);
+    if (history->alive() != was_alive && !index.is_loading()) range_counter.ToggleKey(*history);
     return history;
   }
   std::unique_ptr<KeyHistory> new_history = KeyHistory::Make(key);
   new_history->Append(point, meta);
   history = new_history.get();
   index.Insert(std::move(new_history));
-  range_counter.AddKey(*history);
+  if (!index.is_loading()) range_counter.AddKey(*history);
   return history;
 }
 

@@ -26,6 +26,8 @@
 
 namespace quorate::store {
 
+class Sweeper;
+
 // The kMeta key of the compact revision, which is stored as eight big-endian bytes. For models other than etcd, one
 // byte with the model's number is appended to the key.
 inline constexpr std::string_view kCompactRevisionKey = "compact_revision";
@@ -40,11 +42,12 @@ struct HistoryChunk {
 
 // Batch sizes, in rows, for scans of the records and keys.
 struct RowLimits {
-  std::size_t compaction_chunk = 4'096;  // Rows per read.
-  std::size_t compaction_step = 256;     // Rows examined per turn of the event loop.
+  std::size_t compaction_chunk = 32'768;  // Rows per read.
+  std::size_t compaction_step = 1'024;    // Rows examined per turn of the event loop, if nothing is written.
   std::size_t compaction_run = 32;       // This many consecutive obsolete rows are deleted as a range.
   std::size_t hash_chunk = 1'024;
   std::size_t segment_keys = 2'048;  // The most keys in a segment of RangeCounter.
+  std::size_t sweep_batch = 262'144;  // Dead records whose rows one batch deletes.
 };
 
 struct TimelineOptions {
@@ -64,6 +67,10 @@ class Timeline {
 
   // Starts background compaction. Call it on the engine's executor.
   virtual void Start() = 0;
+  // Lets compaction leave dead rows on the disk while `is_allowed` returns true (store/dead_lists.h). By default it
+  // deletes all rows at once.
+  virtual void AllowDeadRows(std::function<bool()> is_allowed) = 0;
+  virtual Sweeper& sweeper() = 0;
   // Stops loads and compaction, because a snapshot is about to replace the engine's state.
   virtual void Retire() = 0;
 

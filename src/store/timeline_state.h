@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,6 +18,7 @@
 #include "store/range_counter.h"
 #include "store/record_counts.h"
 #include "store/revision_pins.h"
+#include "store/sweeper.h"
 #include "store/timeline.h"
 #include "store/value_cache.h"
 #include "store/write_buffer.h"
@@ -71,6 +73,9 @@ struct TimelineState {
   std::uint64_t cold_loads = 0;
   std::uint64_t blocking_reads = 0;
   LifetimeGuard lifetime = {};  // Ended by Retire.
+  Sweeper sweeper{buffer, lifetime, rows.sweep_batch};
+  std::function<bool()> allows_dead_rows = [] { return false; };
+  std::uint64_t records_written = 0;  // Since the timeline was opened.
 
   // Returns the complete record. If it is not in memory, adds it to `reads->missing` and returns nullopt, or blocks on
   // the engine if `reads` is null.

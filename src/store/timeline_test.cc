@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/time_units.h"
+#include "store/key_index.h"
 #include "store/state_verifier.h"
 #include "store/timeline_testing.h"
 
@@ -279,7 +280,7 @@ TEST_F(TimelineTest, CompactionRequestedDuringAnotherRunsAfterItAndFreesIndexMem
   Write("ab");
   const std::uint64_t index_bytes = h_->stats().index_bytes;
   Write("aaa");
-  EXPECT_EQ(h_->stats().index_bytes, index_bytes + 48);  // 16 bytes for each older record.
+  EXPECT_EQ(h_->stats().index_bytes, index_bytes + 3 * sizeof(Point));  // 16 bytes for each older record.
   h_.Delete("b");
   Write("a");
   h_.set_settle(false);

@@ -51,6 +51,7 @@ class Harness {
     Result<std::unique_ptr<Timeline>> timeline = Timeline::Open(*buffer_, options_);
     CHECK(timeline.ok()) << timeline.status().message();
     timeline_ = *std::move(timeline);
+    timeline_->AllowDeadRows([this] { return allows_dead_rows_; });
     timeline_->Start();
     executor_.RunFor(kLong);
   }
@@ -91,6 +92,7 @@ class Harness {
     buffer_->Commit(buffer_->applied().Next());
     if (settle_) executor_.RunFor(kLong);
   }
+  void AllowDeadRows() { allows_dead_rows_ = true; }
   void set_settle(bool settle) { settle_ = settle; }
 
   std::vector<std::string> Keys(std::string_view key, std::string_view end) {
@@ -147,6 +149,7 @@ class Harness {
   std::unique_ptr<WriteBuffer> buffer_;
   std::unique_ptr<Timeline> timeline_;
   bool settle_ = true;
+  bool allows_dead_rows_ = false;
 };
 
 }  // namespace quorate::store

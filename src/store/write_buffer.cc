@@ -36,7 +36,8 @@ WriteBufferOptions WriteBufferOptions::ScaledFor(std::uint64_t memory_bytes) con
   constexpr std::uint64_t kScaleMax = 4;
   const std::uint64_t scale = std::clamp<std::uint64_t>(memory_bytes / kUnscaledMemoryBytes, 1, kScaleMax);
   // The recent past grows faster, because it is kept in whole batches.
-  return {batch_bytes * scale, batch_records * scale, recent_bytes * scale * scale, backlog_bytes * scale, retry_ns};
+  return {batch_bytes * scale, batch_records * scale, recent_bytes * scale * scale, backlog_bytes * scale, retry_ns,
+          region_revisions};
 }
 
 std::string LocalState::Encode() const {
@@ -73,15 +74,29 @@ std::optional<LocalState> LocalState::Decode(std::string_view encoded) {
   return r.Done() ? std::optional<LocalState>(state) : std::nullopt;
 }
 
-void SealedBatch::VisitRecords(const RowVisitor& visit) const {
-  std::vector<Dropped> deletes = dropped;
-  std::sort(deletes.begin(), deletes.end(), [](const Dropped& a, const Dropped& b) { return a.key < b.key; });
-  for (const Dropped& gone : deletes) visit(Table::kKv, EncodedRecordKey(gone.key).view(), nullptr);
+std::vector<TableWrite> SealedBatch::DeadListRows(Sweeps sweeps) const {
+  std::vector<TableWrite> rows = EncodeDeadLists(dead, region_revisions);
+  if (sweeps == Sweeps::kLeftOut) return rows;
+
+  for (const DeadList& list : swept) rows.push_back({Table::kDead, EncodeRecordKey(list.records.front().key), {}});
+  std::ranges::sort(rows, {}, &TableWrite::key);
+  return rows;
+}
+
+void SealedBatch::VisitRecords(Sweeps sweeps, const RowVisitor& visit) const {
+  for (const TableWrite& row : DeadListRows(sweeps)) visit(row.table, row.key, row.value ? &*row.value : nullptr);
+
+  std::vector<DeadRecord> deletes = dropped;
+  if (sweeps == Sweeps::kIncluded) {
+    for (const DeadList& list : swept) deletes.insert(deletes.end(), list.records.begin(), list.records.end());
+  }
+  std::ranges::sort(deletes, {}, &DeadRecord::key);
+  for (const DeadRecord& gone : deletes) visit(Table::kKv, EncodedRecordKey(gone.key).view(), nullptr);
   for (const BufferedRecord& record : records) {
     const Bytes row = values_apart ? RowOf(record.record) : record.record;
     visit(Table::kKv, EncodedRecordKey(record.key).view(), &row);
   }
-  for (const Dropped& gone : deletes) {
+  for (const DeadRecord& gone : deletes) {
     if (gone.apart) visit(Table::kValue, EncodedRecordKey(gone.key).view(), nullptr);
   }
   if (!values_apart) return;
@@ -107,12 +122,12 @@ std::vector<TableWrite> SealedBatch::SmallOnes() const {
   return last;
 }
 
-EngineBatch SealedBatch::Build() const {
+EngineBatch SealedBatch::Build(Sweeps sweeps) const {
   EngineBatch batch;
   batch.applied = applied;
   batch.bytes = bytes;
   batch.writes = SmallOnes();
-  batch.more = [this](const RowVisitor& visit) { VisitRecords(visit); };
+  batch.more = [this, sweeps](const RowVisitor& visit) { VisitRecords(sweeps, visit); };
   std::vector<std::pair<RecordKey, RecordKey>> runs = dropped_runs;
   std::sort(runs.begin(), runs.end());
   for (const Table table : {Table::kKv, Table::kValue}) {
@@ -166,6 +181,7 @@ SealedBatch& WriteBuffer::open() {
     open_ = true;
     batches_.push_back(std::make_shared<SealedBatch>());
     batches_.back()->sequence = ++sequence_;
+    batches_.back()->region_revisions = options_.region_revisions;
   }
   return *batches_.back();
 }
@@ -222,23 +238,40 @@ void WriteBuffer::AddCollected(CollectedRows collected) {
   last_small_.clear();
 }
 
-void WriteBuffer::AddRecord(RecordKey key, Bytes record) {
+WriteBuffer::AddedRow WriteBuffer::AddRecord(RecordKey key, Bytes record) {
   const Bytes row = RowOf(record);
-  local_.hash += RecordHash(Table::kKv, EncodedRecordKey(key).view(), row.view());
+  const AddedRow added{Crc32c(row.view()), row.data() != record.data()};
+  local_.hash += RecordRowHash(key, added.crc);
   ++local_.records;
+
   SealedBatch& batch = open();
-  batch.values_apart = batch.values_apart || row.data() != record.data();
+  batch.values_apart = batch.values_apart || added.apart;
   Count(record.size() + kRecordOverheadBytes);
   batch.records.push_back({key, std::move(record)});
+  return added;
 }
 
-void WriteBuffer::Drop(const std::vector<SealedBatch::Dropped>& dropped,
+void WriteBuffer::ListAsDead(const std::vector<DeadRecord>& records) {
+  SealedBatch& batch = open();
+  batch.dead.insert(batch.dead.end(), records.begin(), records.end());
+  Count(records.size() * sizeof(DeadRecord));
+}
+
+// The batch is sealed at once, because an idle group would otherwise keep the disk space.
+void WriteBuffer::Sweep(std::vector<DeadList> lists) {
+  SealedBatch& batch = open();
+  for (const DeadList& list : lists) Count(list.records.size() * sizeof(DeadRecord));
+  batch.swept = std::move(lists);
+  Seal();
+}
+
+void WriteBuffer::Drop(const std::vector<DeadRecord>& dropped,
                        const std::vector<std::pair<RecordKey, RecordKey>>& runs, std::uint64_t records,
                        std::uint64_t hash) {
   SealedBatch& batch = open();
   batch.dropped.insert(batch.dropped.end(), dropped.begin(), dropped.end());
   batch.dropped_runs.insert(batch.dropped_runs.end(), runs.begin(), runs.end());
-  Count(dropped.size() * sizeof(SealedBatch::Dropped) + runs.size() * sizeof(runs[0]));
+  Count(dropped.size() * sizeof(DeadRecord) + runs.size() * sizeof(runs[0]));
   local_.records -= records;
   local_.dropped_hash += hash;
   // Over the bound no entry comes any more, whose Commit would seal it.

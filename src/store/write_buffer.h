@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "store/dead_lists.h"
 #include "store/engine.h"
 #include "store/model.h"
 #include "store/record.h"
@@ -34,6 +35,7 @@ struct WriteBufferOptions {
   std::uint64_t recent_bytes = 8 << 20;    // kept after they were written, for reading the recent past
   std::uint64_t backlog_bytes = 64 << 20;  // not yet durable: over it, proposals are to be slowed
   std::uint64_t retry_ns = 500'000'000;    // after a failed write
+  Revision region_revisions = kRegionRevisions;  // The unit of sweeping. Tests choose a divisor of the default.
 
   // Returns these options with sizes that suit a member with that much memory. Larger batches make fewer files, and a
   // longer recent past lets a watch that was briefly blocked catch up without the disk.
@@ -62,22 +64,23 @@ struct SealedBatch {
   // Deques: while they grow nothing is moved, which at this size would keep requests waiting.
   std::deque<BufferedRecord> records;  // ascending
   std::deque<TableWrite> small;        // of every table but kKv and kValue, as they came: the last one of a key counts
-  struct Dropped {
-    RecordKey key;
-    bool apart = false;
-  };
-  std::vector<Dropped> dropped;                               // compaction's
+  std::vector<DeadRecord> dropped;  // compaction's
   std::vector<std::pair<RecordKey, RecordKey>> dropped_runs;  // [first, last], nothing between is kept
+  std::vector<DeadRecord> dead;  // Their rows stay, and they go into dead lists.
+  std::vector<DeadList> swept;   // These lists are deleted, with the rows that they name.
+  Revision region_revisions = kRegionRevisions;
   std::uint64_t bytes = 0;
   std::uint64_t sequence = 0;
   bool values_apart = false;  // there are records whose value goes to kValue
 
+  enum class Sweeps : std::uint8_t { kIncluded, kLeftOut };  // A reader that hides dead rows does not need them.
   // REQUIRES that this outlives what it returns.
-  EngineBatch Build() const;
+  EngineBatch Build(Sweeps sweeps = Sweeps::kIncluded) const;
 
  private:
   std::vector<TableWrite> SmallOnes() const;
-  void VisitRecords(const RowVisitor& visit) const;
+  std::vector<TableWrite> DeadListRows(Sweeps sweeps) const;
+  void VisitRecords(Sweeps sweeps, const RowVisitor& visit) const;
 };
 
 // Changes to the small tables that are too many to make on the owner's thread. Its methods are those of WriteBuffer.
@@ -116,10 +119,17 @@ class WriteBuffer {
   void Replace(Table table, std::string_view key, std::string_view old_value, Bytes value);
   void Erase(Table table, std::string_view key, std::string_view old_value);
   void AddCollected(CollectedRows collected);  // Its time does not depend on their number.
-  void AddRecord(RecordKey key, Bytes record);
+  struct AddedRow {
+    std::uint32_t crc = 0;  // Of the row of kKv.
+    bool apart = false;     // The value gets a row of kValue.
+  };
+  AddedRow AddRecord(RecordKey key, Bytes record);
   // Compaction's: of records that are durable. `hash` is the sum of what their rows add.
-  void Drop(const std::vector<SealedBatch::Dropped>& dropped, const std::vector<std::pair<RecordKey, RecordKey>>& runs,
+  void Drop(const std::vector<DeadRecord>& dropped, const std::vector<std::pair<RecordKey, RecordKey>>& runs,
             std::uint64_t records, std::uint64_t hash);
+  // Puts records into dead lists. The Drop that counts them must follow at once, so that both are in one batch.
+  void ListAsDead(const std::vector<DeadRecord>& records);
+  void Sweep(std::vector<DeadList> lists);  // Deletes durable lists and the rows that they name.
   // An entry's end.
   void Commit(LogIndex applied);
 

@@ -38,4 +38,9 @@ constexpr std::uint64_t DiskReserveBytes(const VolumeSpace& volume, std::uint64_
   return std::min({2 * keyspace_bytes, volume.size_bytes / 4, kReserveBytesMax});
 }
 
+// On a tight disk, the space of deleted data is freed early, although that costs more work.
+constexpr bool IsDiskTight(const VolumeSpace& volume, std::uint64_t keyspace_bytes) {
+  return volume.free_bytes < 3 * DiskReserveBytes(volume, keyspace_bytes);
+}
+
 }  // namespace quorate

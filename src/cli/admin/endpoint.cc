@@ -248,6 +248,9 @@ int Compact(const CompactArguments& arguments) {
   return kExitGood;
 }
 
+// For the commands that wait for work on the disk.
+constexpr double kDiskWorkTimeoutSeconds = 60;
+
 using Run = int (*)(const EndpointArguments& arguments);
 
 CLI::App* AddOne(CLI::App& parent, Action* action, const char* name, const char* help, Run run,
@@ -255,6 +258,7 @@ CLI::App* AddOne(CLI::App& parent, Action* action, const char* name, const char*
   CLI::App* command = parent.add_subcommand(name, help);
   // Of this command alone: what a variable says for another must not replace what a flag says here.
   const auto connection = std::make_shared<ConnectionArguments>();
+  connection->timeout_seconds = arguments->timeout_seconds;
   AddConnectionOptions(*command, connection.get());
   AddOutputOptions(*command, connection.get());
   command->add_flag("--cluster", arguments->cluster, "use the client addresses of all cluster members as endpoints");
@@ -288,8 +292,9 @@ void AddEndpoint(CLI::App& app, Action* action) {
 }
 
 void AddDefrag(CLI::App& app, Action* action) {
-  AddOne(app, action, "defrag", "Return immediately: the storage engine frees disk space automatically.", Defrag,
-         std::make_shared<EndpointArguments>());
+  const auto arguments = std::make_shared<EndpointArguments>();
+  arguments->timeout_seconds = kDiskWorkTimeoutSeconds;
+  AddOne(app, action, "defrag", "Free the disk space of compacted history now.", Defrag, arguments);
 }
 
 void AddCompact(CLI::App& app, Action* action) {
@@ -297,13 +302,17 @@ void AddCompact(CLI::App& app, Action* action) {
   CLI::App* command = app.add_subcommand("compact", "Discard the key history before a revision.");
   command->alias("compaction");
   command->add_option("REVISION", arguments->revision, "oldest revision to keep")->required();
-  command->add_flag("--physical", arguments->physical, "wait until the history is removed from disk");
+  command->add_flag("--physical", arguments->physical, 
+"wait until the quota no longer counts the history; --timeout is then 1m by default");
   AddConnectionOptions(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->footer(
       "Example: discard all history before the current revision\n"
       "  quorate compact $(quorate status --json | jq -s 'map(.revision) | min')");
-  command->callback([arguments, action] { *action = [arguments] { return Compact(*arguments); }; });
+  command->callback([arguments, action, command] {
+    if (arguments->physical && command->count("--timeout") == 0) arguments->timeout_seconds = kDiskWorkTimeoutSeconds;
+    *action = [arguments] { return Compact(*arguments); };
+  });
 }
 
 }  // namespace quorate::cli

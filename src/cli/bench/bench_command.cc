@@ -81,6 +81,8 @@ JsonObject ReportToJson(LoadKind kind, int conns, const LoadReport& report, bool
   if (with_servers) {
     out.Add("server_cpu_us_per_op", report.server_cpu_us_per_op());
     out.Add("server_cpu_share", report.server_cpu_seconds / report.seconds);
+    out.Add("main_thread_cpu_us_per_op", report.per_op(report.main_thread_cpu_seconds * 1e6));
+    out.Add("machine_disk_bytes_per_op", report.per_op(static_cast<double>(report.machine_disk_write_bytes)));
     out.Add("server_rss_mib", Mebibytes(report.server_resident_bytes));
   }
   return out.Add("other_cpu_share", report.other_cpu_seconds / report.seconds);
@@ -149,6 +151,17 @@ int RunOneLoad(const std::string& command, Load& arguments) {
   return report->wrong > 0 || report->ops == 0 ? kExitRefused : kExitGood;
 }
 
+void AddSustainedOptions(CLI::App& command, LoadOptions* load) {
+  CLI::Option* operations =
+      command.add_option("--operations", load->operations, "measure this many operations instead of a duration")
+          ->check(CLI::PositiveNumber)
+          ->excludes("--seconds", "--warmup");
+  command.add_option("--warmup-operations", load->warmup_operations, "operations before those that are measured")
+      ->needs(operations);
+  command.add_option("--compact-every", load->compact_every,
+                     "discard the history of all keys after each run of this many operations");
+}
+
 void AddLoad(CLI::App& bench, LoadKind kind, const std::string& description, Action* action) {
   auto arguments = std::make_shared<Load>();
   arguments->load.kind = kind;
@@ -160,7 +173,9 @@ void AddLoad(CLI::App& bench, LoadKind kind, const std::string& description, Act
       ->capture_default_str();
   AddLoadOptions(*command, &arguments->load);
   command->add_option("--pids", arguments->pids, "PIDs of server processes whose CPU and memory to measure");
+  if (kind != LoadKind::kGet) AddSustainedOptions(*command, &arguments->load);
   if (kind == LoadKind::kPut) {
+    command->add_flag("--vary-values", arguments->load.varies_values, "make a third of each value random");
     command
         ->add_option("--spaces", arguments->spaces,
                      "spread the connections over this many spaces, named --space followed by 0, 1, ...")

@@ -34,6 +34,7 @@ inline constexpr std::uint32_t kFeatureLevelMin = 1;  // The level of an empty s
 inline constexpr std::uint32_t kFeatureLevelFloor = 12;
 inline constexpr std::uint32_t kFeatureLevelMax = 13;
 inline constexpr std::uint32_t kHistoryLevel = 13;
+inline constexpr std::uint32_t kDeadRowsLevel = 13;  // Older builds would revive the rows: store/dead_lists.h.
 inline constexpr std::uint32_t kSpacesLevel = 8;
 inline constexpr std::uint32_t kTransactionsLevel = 9;
 inline constexpr std::uint32_t kConsulLevel = 10;

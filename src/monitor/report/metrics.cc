@@ -125,6 +125,8 @@ void AddKeyspace(const coord::MachineStats& stats, Exposition* out) {
         stats.engine.memory_bytes);
   gauge("quorate_keyspace_backlog_bytes", "bytes applied but not yet durable in the keyspace", stats.backlog);
   gauge("quorate_keyspace_disk_bytes", "size of the keyspace's files", stats.engine.disk_bytes);
+  gauge("quorate_keyspace_dead_bytes", "size of the compacted records that are still in the files, before compression",
+        stats.keyspace.dead_bytes);
   gauge("quorate_compaction_backlog_revisions", "revisions that are compacted but not yet removed",
         stats.keyspace.compaction_backlog);
   counter("quorate_cold_loads_total", "reads that had to go to the disk", stats.keyspace.cold_loads);

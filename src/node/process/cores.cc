@@ -54,9 +54,9 @@ std::size_t UsableCores() {
   return std::max<std::size_t>(1, std::min(cores, QuotaCores().value_or(cores)));
 }
 
-// The main thread and the threads of the log and the keyspace already keep two cores busy.
+// One core is the main thread's.
 std::size_t WorkerThreadsFor(std::size_t cores) {
-  return cores <= 2 ? 0 : std::min(cores - 1, kDefaultWorkersMax);
+  return std::min(cores - 1, kDefaultWorkersMax);
 }
 
 }  // namespace quorate::server

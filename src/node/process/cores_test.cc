@@ -49,8 +49,9 @@ TEST_F(CoresTest, CpuAffinityLimitsUsableCores) {
   }).join();
 }
 
-TEST_F(CoresTest, TwoCoresGetNoWorkerAndManyCoresGetAtMostSix) {
-  EXPECT_EQ(WorkerThreadsFor(2), 0u);
+TEST_F(CoresTest, EachCoreButOneGetsAWorkerUpToSix) {
+  EXPECT_EQ(WorkerThreadsFor(1), 0u);
+  EXPECT_EQ(WorkerThreadsFor(2), 1u);
   EXPECT_EQ(WorkerThreadsFor(4), 3u);
   EXPECT_EQ(WorkerThreadsFor(128), 6u);
 }

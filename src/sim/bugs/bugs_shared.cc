@@ -102,6 +102,10 @@ std::vector<SeededBug> KeyspaceBugs() {
        "compaction in the background removes a record that is still needed",
        "etcd issue 14211: a revision that the index names is not there",
        {"model", "watch", "durability", "state-hash", "invariant"}},
+      {"store_dead_rows_revived",
+       "a start, a snapshot or a compaction takes the rows of dead records for live ones",
+       "store/dead_lists.h: a dead row is hidden from every scan",
+       {"recovery", "state-hash", "invariant"}},
   };
 }
 

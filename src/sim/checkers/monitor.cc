@@ -1,24 +1,41 @@
 #include "sim/checkers/monitor.h"
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "base/check.h"
 #include "sim/checkers/space_monitors.h"
+#include "store/dead_lists.h"
 #include "store/state_hash.h"
 #include "store/write_buffer.h"
 
 namespace quorate::sim {
 namespace {
 
-// The sum over the rows of all replicated tables, as store/state_hash.h defines it.
+std::set<std::string> DeadKeysOf(const store::MemoryStorage::Image& image) {
+  std::set<std::string> keys;
+  const auto lists = image.tables.find(store::Table::kDead);
+  if (lists == image.tables.end()) return keys;
+
+  for (const auto& [key, value] : lists->second) {
+    const store::DeadList list = store::DecodeDeadList(key, value.view()).value_or(store::DeadList());
+    for (const store::DeadRecord& record : list.records) keys.insert(store::EncodeRecordKey(record.key));
+  }
+  return keys;
+}
+
+// The sum over the rows of all replicated tables, as store/state_hash.h defines it. Dead rows do not count.
 std::uint64_t HashOf(const store::MemoryStorage::Image& image) {
+  const std::set<std::string> dead = DeadKeysOf(image);
   std::uint64_t hash = 0;
   for (const store::Table table : store::kReplicatedTables) {
     const auto rows = image.tables.find(table);
     if (table == store::Table::kValue || rows == image.tables.end()) continue;
-    for (const auto& [key, value] : rows->second) hash += store::RecordHash(table, key, value.view());
+    for (const auto& [key, value] : rows->second) {
+      if (table != store::Table::kKv || !dead.contains(key)) hash += store::RecordHash(table, key, value.view());
+    }
   }
   return hash;
 }

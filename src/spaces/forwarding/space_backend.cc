@@ -155,8 +155,20 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
     CancelLockWait(*stop);
     return done(coord::Answer{cluster().revision, {}});
   }
+  if (IsOneOf<coord::DefragmentQuery>(query) && server_.replica() != nullptr) {
+    ReadLocally(server_.replica()->host().backend(), context, std::move(query), std::move(done));
+    return;
+  }
   coord::Backend* local = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : UpToDateLocalBackend();
   if (local != nullptr) return ReadLocally(*local, context, std::move(query), std::move(done));
+
+  // A node without a replica has no files to defragment. Before this level, a peer may not know the other query.
+  const bool is_unknown_to_peers = IsOneOf<coord::RemovalQuery>(query) &&
+                                   context_.space_context.system_group.machine().feature_level() < coord::kDeadRowsLevel;
+  if (IsOneOf<coord::DefragmentQuery>(query) || is_unknown_to_peers) {
+    done(coord::Answer{cluster().revision, std::uint64_t{0}});
+    return;
+  }
 
   ForwardedCalls::Call call = MakeReadCall(context, query, std::move(done));
   if (const auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && range->pin_owner != nullptr)

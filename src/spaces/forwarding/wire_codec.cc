@@ -217,6 +217,12 @@ static void Serialize(WireCodec& wire, coord::SizeQuery& query) {
 static void Serialize(WireCodec& wire, coord::HashQuery& query) {
   wire(query.revision);
 }
+static void Serialize(WireCodec& wire, coord::RemovalQuery& query) {
+  wire(query.revision);
+}
+static void Serialize(WireCodec& wire, coord::DefragmentQuery& query) {
+  wire(query.starts);
+}
 static void Serialize(WireCodec& wire, coord::HashKv& hash) {
   wire(hash.hash, hash.compact_revision, hash.hash_revision);
 }
@@ -323,6 +329,8 @@ template <> struct AnswerTypeOf<coord::LocksQuery> : TypeTag<coord::LockList> {}
 template <> struct AnswerTypeOf<coord::AwaitTicket> : TypeTag<coord::TicketState> {};
 template <> struct AnswerTypeOf<coord::CancelAwaitTicket> : TypeTag<std::monostate> {};
 template <> struct AnswerTypeOf<coord::PartQuery> : TypeTag<coord::PartReply> {};
+template <> struct AnswerTypeOf<coord::RemovalQuery> : TypeTag<std::uint64_t> {};
+template <> struct AnswerTypeOf<coord::DefragmentQuery> : TypeTag<std::uint64_t> {};
 // clang-format on
 
 template <class... Each>

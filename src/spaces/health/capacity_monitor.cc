@@ -133,6 +133,7 @@ void CapacityMonitor::ObserveDisk() {
   const std::uint64_t unmeasured = logged - logged_at_measurement_;
   if (unmeasured >= kLoggedBytesPerMeasurement || ticks_ % kCapacityTicksPerSecond == 0) MeasureVolume(logged);
   if (volume_.size_bytes == 0) return;
+  if (ticks_ % kTicksPerFlushRound == 0 && IsDiskTight(volume_, options_.keyspace_bytes())) budget_.SweepDeadRows();
 
   // A write takes space in the log and in the keyspace. The recent ones are not flushed yet, and more are in flight.
   const std::uint64_t reserve = DiskReserveBytes(volume_, options_.keyspace_bytes());

@@ -10,6 +10,7 @@
 #include "coord/errors.h"
 #include "coord/znode/tree.h"
 #include "host/peers/reachability.h"
+#include "store/sweeper.h"
 
 namespace quorate::spaces {
 namespace {
@@ -263,7 +264,8 @@ Replica::Stats Replica::CollectStats() const {
           host_->catch_up_state().caught_up_once(),
           machine.auth().enabled(),
           host_->machine().znodes().tree().HasAcls(),
-          host_->backend().freshness().complete_until_ns()};
+          host_->backend().freshness().complete_until_ns(),
+          host_->machine().sweeper().dead_bytes()};
 }
 
 Replica::Stats Replica::stats() const {
@@ -284,6 +286,10 @@ LocalHashes Replica::hashes() const {
 
 std::uint64_t Replica::backlog_bytes() const {
   return strand_->offloaded() ? reported_stats_.backlog_bytes : host_->machine().backlog_bytes();
+}
+
+std::uint64_t Replica::dead_bytes() const {
+  return strand_->offloaded() ? reported_stats_.dead_bytes : host_->machine().sweeper().dead_bytes();
 }
 
 std::uint64_t Replica::requests() const {

@@ -43,6 +43,7 @@ class Replica {
     std::uint64_t backlog_bytes = 0, requests = 0, reads = 0, index_bytes = 0;
     bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
     std::optional<std::uint64_t> complete_until_ns = {};  // See host::Freshness.
+    std::uint64_t dead_bytes = 0;
   };
 
   // Blocks while it reads the state from the store. REQUIRES that the group was begun with wal::Log::Begin.
@@ -94,6 +95,7 @@ class Replica {
     return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes();
   }
   std::uint64_t backlog_bytes() const;
+  std::uint64_t dead_bytes() const;  // See store::Sweeper.
   std::uint64_t requests() const;  // RequestCount plus the number of reads.
   // Updates load(). Call it once a second. Returns false if no further call is needed until the replica is active
   // again.

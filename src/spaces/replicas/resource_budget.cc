@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "store/sweeper.h"
+
 namespace quorate::spaces {
 namespace {
 
@@ -59,6 +61,14 @@ void ResourceBudget::FreeDiskSpace() {
   Flush(coord::kSystemGroup, /*release_log=*/true);
   for (const auto& [group, replica] : replicas_.all()) {
     if (replica->backlog_bytes() != 0) Flush(group, /*release_log=*/true);
+  }
+}
+
+void ResourceBudget::SweepDeadRows() {
+  context_.system_group.machine().sweeper().SweepAll();
+  for (const auto& [group, replica] : replicas_.all()) {
+    if (replica->dead_bytes() == 0) continue;
+    replica->RunOnHost([](host::GroupHost& host) { host.machine().sweeper().SweepAll(); });
   }
 }
 

@@ -31,6 +31,8 @@ class ResourceBudget final : private ReplicaSetObserver {
   // Flushes all groups and releases their log, so that deletions reach the disk. Call it about once a second while the
   // disk is full. It does nothing once the data has stopped changing.
   void FreeDiskSpace();
+  // Makes all groups delete the rows of their compacted records now (store/sweeper.h). Call it while the disk is tight.
+  void SweepDeadRows();
 
  private:
   void OnReplicaStarted(Replica& replica) override;

@@ -12,6 +12,13 @@ constexpr std::uint64_t kInPlaceFileBytes = 1 << 20;
 // Each file of an ingestion costs a sync. After so many files, the next cut must save twice as much.
 constexpr std::size_t kFilesPerDoubling = 8;
 
+// Returns the prefix that the rows of one region of the history share. For another row, returns its section.
+std::string_view RegionPrefixOf(std::string_view row) {
+  static_assert(kRegionRevisions == 1 << 16, "a region's revisions differ in their last two bytes");
+  constexpr std::size_t kRegionBytes = sizeof(Revision) - 2;
+  return row.substr(0, IsHistory(row) ? kSectionBytes + kRegionBytes : kSectionBytes);
+}
+
 class Partitioner final : public rocksdb::SstPartitioner {
  public:
   const char* Name() const override { return "QuorateSections"; }
@@ -20,9 +27,11 @@ class Partitioner final : public rocksdb::SstPartitioner {
   rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
     const std::string_view row = request.current_user_key->ToStringView();
     const std::uint64_t bytes = request.current_output_file_size;
-    is_mixed_ = is_mixed_ || SectionOf(row) != SectionOf(request.prev_user_key->ToStringView());
+    const std::string_view previous = request.prev_user_key->ToStringView();
+    is_mixed_ = is_mixed_ || SectionOf(row) != SectionOf(previous);
 
-    const bool is_full = is_mixed_ ? bytes >= kMixedFileBytes : bytes >= kInPlaceFileBytes && !IsHistory(row);
+    const bool may_end = !IsHistory(row) || RegionPrefixOf(row) != RegionPrefixOf(previous);
+    const bool is_full = is_mixed_ ? bytes >= kMixedFileBytes : bytes >= kInPlaceFileBytes && may_end;
     if (!is_full) return rocksdb::kNotRequired;
     is_mixed_ = false;
     return rocksdb::kRequired;
@@ -69,7 +78,10 @@ bool BatchCutter::BeginsFile(std::string_view row, bool is_deletion, std::uint64
   }
 
   const std::uint64_t worthwhile_bytes = kMixedFileBytes << (files_ / kFilesPerDoubling);
-  const bool begins = files_ == 0 || skipped_bytes >= worthwhile_bytes || (is_mixed_ && file_bytes >= worthwhile_bytes);
+  const bool begins_region = RegionPrefixOf(row) != region_;
+  if (begins_region) region_ = RegionPrefixOf(row);
+  const bool is_full = (is_mixed_ || begins_region) && file_bytes >= worthwhile_bytes;
+  const bool begins = files_ == 0 || skipped_bytes >= worthwhile_bytes || is_full;
   if (begins) {
     ++files_;
     is_mixed_ = false;

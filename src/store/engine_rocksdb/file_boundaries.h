@@ -8,6 +8,8 @@
 // the files of the tables that are changed in place early too. A batch is cut where it skips stored files. Small
 // sections still share a file, so the number of files follows the size of the data, and not the number of groups.
 //
+// The history is also cut between its regions (store/dead_lists.h), so that sweeping one region rewrites no other.
+//
 // They may be called from any thread.
 #pragma once
 
@@ -52,6 +54,7 @@ class BatchCutter {
   std::size_t next_stored_ = 0;  // The first file that begins after the last row.
   std::size_t files_ = 0;
   std::string section_;
+  std::string region_;
   bool deletes_history_ = false;
   bool is_mixed_ = false;
 };

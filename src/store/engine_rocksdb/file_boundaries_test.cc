@@ -102,6 +102,17 @@ TEST_F(FileBoundariesTest, CompactionSeparatesAChangingRowFromTheIdleRowsOfItsTa
   EXPECT_LT(IngestAndCountOverlappedBytes(batch), kRows * 1'000 / 4);
 }
 
+TEST_F(FileBoundariesTest, ChangeInOneRegionOfTheHistoryRewritesNoOther) {
+  constexpr std::uint64_t kRows = 2'000;
+  constexpr auto kRegion = static_cast<std::uint64_t>(kRegionRevisions);
+  Ingest({{1, Table::kValue, 0, kRows}, {1, Table::kValue, kRegion, kRows}, {1, Table::kValue, 2 * kRegion, kRows}});
+  const std::vector<Rows> batch{{1, Table::kValue, kRegion + kRows / 2}};
+  EXPECT_LT(IngestAndCountOverlappedBytes(batch), kRows * 1'100);
+
+  CompactAll();
+  EXPECT_LT(IngestAndCountOverlappedBytes(batch), kRows * 1'100);
+}
+
 TEST_F(FileBoundariesTest, AThousandSmallGroupsShareAFewFiles) {
   std::vector<Rows> batch;
   for (std::uint64_t group = 1; group <= 1'000; ++group) {

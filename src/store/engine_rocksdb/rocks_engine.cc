@@ -273,6 +273,8 @@ class RocksEngineImpl final : public RocksEngine {
 
   std::unique_ptr<EngineInstall> BeginInstall(LogIndex last) override;
   bool out_of_room() const override { return store_.out_of_room(); }
+  void ReclaimSpace() override { tenancy_->files->ReclaimSpace(); }
+  bool is_reclaiming_space() const override { return tenancy_->files->is_reclaiming_space(); }
 
   EngineStats stats() const override {
     EngineStats stats = store_.stats();

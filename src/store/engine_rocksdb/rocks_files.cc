@@ -134,7 +134,7 @@ Status RocksFiles::OpenDb(const RocksOptions& options) {
   RETURN_IF_ERROR(MakeDirectories());
   // Otherwise a compaction that does not fit could start before SpaceReclaimer can hold it back.
   options_.disable_auto_compactions =
-      options.measure_volume && SpaceReclaimer::IsTight(options.measure_volume(), TableFileBytes());
+      options.measure_volume && IsDiskTight(options.measure_volume(), TableFileBytes());
   const rocksdb::Status status = Try(options_);
   if (status.ok()) return {};
   if (status.IsBusy()) {

@@ -45,6 +45,11 @@ class RocksFiles {
     disk_->EnableRetries([tell = std::move(tell)](const rocksdb::IOStatus& status) { tell(FromRocksStatus(status)); });
   }
   void GiveUp() { disk_->DisableRetries(); }
+  // See Engine. Without RocksOptions::measure_volume, nothing is done, because no step is known to fit.
+  void ReclaimSpace() {
+    if (reclaimer_) reclaimer_->ReclaimAll();
+  }
+  bool is_reclaiming_space() const { return reclaimer_ && reclaimer_->is_reclaiming_all(); }
 
   rocksdb::DB& db() { return *db_; }
   EngineStats Stats() const;

@@ -111,15 +111,11 @@ SpaceReclaimer::SpaceReclaimer(rocksdb::DB& db, CompactionGate& gate, NextCompac
                                std::function<VolumeSpace()> measure_volume)
     : db_(db), gate_(gate), filter_(filter), measure_volume_(std::move(measure_volume)) {}
 
-bool SpaceReclaimer::IsTight(const VolumeSpace& volume, std::uint64_t keyspace_bytes) {
-  return volume.free_bytes < 3 * DiskReserveBytes(volume, keyspace_bytes);
-}
-
 // ---- Holding back compactions
 
 rocksdb::Status SpaceReclaimer::Ingest(const std::function<rocksdb::Status()>& ingest) {
   const std::lock_guard lock(mutex_);
-  const bool is_tight = IsTight(measure_volume_(), KeyspaceBytes());
+  const bool is_tight = IsDiskTight(measure_volume_(), KeyspaceBytes());
   // Holding them back waits for the running one, so it is avoided if even the whole keyspace could be rewritten.
   const bool may_not_fit = is_tight && !Fits(2 * KeyspaceBytes());
   HoldCompactions(may_not_fit);
@@ -194,8 +190,27 @@ void SpaceReclaimer::Sleep(const std::stop_token& stop, std::chrono::nanoseconds
   wake_.wait_for(lock, stop, duration, [] { return false; });
 }
 
+void SpaceReclaimer::ReclaimAll() {
+  ++unfinished_requests_;
+  requests_thread_.Post([this] {
+    const std::stop_token stop = stop_.get_token();
+    if (IsDiskTight(measure_volume_(), KeyspaceBytes())) RewriteFiles(stop);
+
+    // Later files are left alone, or a busy node would never finish.
+    const rocksdb::SequenceNumber sequence = db_.GetLatestSequenceNumber();
+    while (!stop.stop_requested() && MoveOneFileDown(sequence)) {
+    }
+    --unfinished_requests_;
+  });
+}
+
+// The file is chosen inside the gate, so that no other compaction can take it first.
+bool SpaceReclaimer::MoveOneFileDown(rocksdb::SequenceNumber sequence_max) {
+  return gate_.Run(db_, [&] { return CompactOneFileDown(sequence_max); }).ok();
+}
+
 // Level 0 goes first, and stops above the last level in small files, each of which then overlaps little there.
-bool SpaceReclaimer::MoveOneFileDown() {
+rocksdb::Status SpaceReclaimer::CompactOneFileDown(rocksdb::SequenceNumber sequence_max) {
   constexpr std::uint64_t kSmallFileBytes = 4 << 20;
   rocksdb::ColumnFamilyMetaData files;
   db_.GetColumnFamilyMetaData(&files);
@@ -205,6 +220,7 @@ bool SpaceReclaimer::MoveOneFileDown() {
     std::vector<File> candidates = files.levels[level].files;
     if (level == 0 && !candidates.empty()) candidates = {candidates.back()};  // No file may pass an older one.
     for (const File& file : candidates) {
+      if (file.smallest_seqno > sequence_max) continue;
       const Step step = StepDown({file}, level, level == 0 ? last_level - 1 : last_level, files);
       if (2 * step.bytes > measure_volume_().free_bytes) continue;
 
@@ -212,11 +228,10 @@ bool SpaceReclaimer::MoveOneFileDown() {
       options.compression = rocksdb::kDisableCompressionOption;
       const bool is_last = step.target_level == static_cast<int>(last_level);
       options.output_file_size_limit = is_last ? db_.GetOptions().target_file_size_base : kSmallFileBytes;
-      const auto compact = [&] { return db_.CompactFiles(options, {file.name}, step.target_level); };
-      return gate_.Run(db_, compact).ok();
+      return db_.CompactFiles(options, {file.name}, step.target_level);
     }
   }
-  return false;
+  return rocksdb::Status::NotFound();
 }
 
 void SpaceReclaimer::RewriteFiles(const std::stop_token& stop) {

@@ -1,4 +1,5 @@
-// SpaceReclaimer frees the space of deleted rows on a disk that is nearly full. Elsewhere it does nothing.
+// SpaceReclaimer frees the space of deleted rows on a disk that is nearly full. Elsewhere it acts only when an
+// operator asks for it.
 //
 // Problem: a deletion is a small file above the large files of the last level. RocksDB may not merge the two for a long
 // time. When it does, it needs space for all surviving rows of the range before it removes a single file. A compaction
@@ -13,12 +14,13 @@
 // Why it is safe: a row is left out only if a snapshot shows that it is deleted, and if no older snapshot is open. The
 // deletion stays where it is, so no reader can see a difference. A row that cannot be looked up is kept.
 //
-// Ingest is for the writer's thread.
+// Ingest is for the writer's thread. ReclaimAll and is_reclaiming_all are for any thread, and never block.
 #pragma once
 
 #include <rocksdb/compaction_filter.h>
 #include <rocksdb/db.h>
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -31,6 +33,7 @@
 
 #include "base/limits/capacity.h"
 #include "store/engine_rocksdb/compaction_gate.h"
+#include "store/engine_rocksdb/work_pool.h"
 
 namespace quorate::store {
 
@@ -54,12 +57,15 @@ class SpaceReclaimer {
   // `filter` is the database's compaction filter factory.
   SpaceReclaimer(rocksdb::DB& db, CompactionGate& gate, NextCompactionFilter& filter,
                  std::function<VolumeSpace()> measure_volume);
-
-  static bool IsTight(const VolumeSpace& volume, std::uint64_t keyspace_bytes);
+  ~SpaceReclaimer() { stop_.request_stop(); }
 
   // Runs `ingest`. No compaction starts on the new files unless it fits.
   rocksdb::Status Ingest(const std::function<rocksdb::Status()>& ingest);
   bool holds_compactions() const;
+
+  // Starts to merge all present files into the last level, in the steps that fit. That drops the deleted rows.
+  void ReclaimAll();
+  bool is_reclaiming_all() const { return unfinished_requests_ != 0; }
 
  private:
   std::uint64_t KeyspaceBytes() const;
@@ -69,7 +75,9 @@ class SpaceReclaimer {
 
   void Run(const std::stop_token& stop);
   void Sleep(const std::stop_token& stop, std::chrono::nanoseconds duration);
-  bool MoveOneFileDown();  // Returns false if no step fits.
+  // Takes a file that has a row with at most this sequence number. Returns false if no step fits.
+  bool MoveOneFileDown(rocksdb::SequenceNumber sequence_max = UINT64_MAX);
+  rocksdb::Status CompactOneFileDown(rocksdb::SequenceNumber sequence_max);
   void RewriteFiles(const std::stop_token& stop);
   void Rewrite(const rocksdb::SstFileMetaData& file, int level, const rocksdb::Snapshot* snapshot);
 
@@ -81,7 +89,11 @@ class SpaceReclaimer {
   std::condition_variable_any wake_;
   bool holds_compactions_ = false;  // Guarded by mutex_.
   bool has_new_files_ = false;      // Guarded by mutex_.
-  std::jthread thread_;             // Starts when space first gets tight. Declared last, so that it ends first.
+  std::atomic<std::size_t> unfinished_requests_ = 0;  // Of ReclaimAll.
+  std::stop_source stop_;
+  // The threads are declared last, so that they end first.
+  WorkPool requests_thread_{1, /*niceness=*/5};
+  std::jthread thread_;  // Starts when space first gets tight.
 };
 
 }  // namespace quorate::store

@@ -86,6 +86,22 @@ TEST_F(SpaceReclaimerTest, DeletedRowsLeaveATightDiskAndAllOthersStay) {
   }
 }
 
+TEST_F(SpaceReclaimerTest, RequestFreesTheDeletedRowsOfAnyDiskBeforeItEnds) {
+  for (const std::uint64_t free_bytes : {1 << 30, 3 << 20}) {
+    free_bytes_ = 1 << 30;
+    Write(0, kRows, /*seed=*/1);
+    files_->ReclaimSpace();
+    while (files_->is_reclaiming_space()) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+
+    free_bytes_ = free_bytes;
+    Erase(100, 900);
+    files_->ReclaimSpace();
+    while (files_->is_reclaiming_space()) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    EXPECT_LT(files_->Stats().disk_bytes, kRows * kValueBytes / 4) << free_bytes;
+    EXPECT_TRUE(Read(99) == ValueOf(99, 1));
+  }
+}
+
 TEST_F(SpaceReclaimerTest, OverwrittenRowsAboveTheLastLevelLeaveATightDisk) {
   free_bytes_ = 6 << 20;
   for (int seed = 2; seed <= 12; ++seed) Write(0, 100, seed);

@@ -109,7 +109,7 @@ std::vector<Command> KeyCommands() {
        "[options] <revision>",
        "Discard the key history before a revision",
        CompactKeys,
-       {{"physical", FlagType::kSwitch, "false", "wait until the history is removed from disk"}}},
+       {{"physical", FlagType::kSwitch, "false", "wait until the quota no longer counts the history"}}},
       {"watch",
        "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
        "Show changes as they happen",

@@ -5,6 +5,7 @@
 #include <variant>
 #include <vector>
 
+#include "frontend/etcd/calls/poll.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 
@@ -30,8 +31,8 @@ void MaintenanceService::Status(std::string_view message, const Reply& reply) {
                                 FillHeader(wiring_.backend, revision, response.mutable_header());
                                 response.set_version(wiring_.options.server_version);
                                 response.set_dbsize(static_cast<std::int64_t>(status.size_bytes));
-                                // The two sizes are equal, because there is no free space for defragmentation to
-                                // reclaim.
+                                // The two sizes are equal, because defragmentation does not lower what the quota
+                                // counts.
                                 response.set_dbsizeinuse(static_cast<std::int64_t>(status.size_bytes));
                                 response.set_dbsizequota(status.quota_bytes.value_or(wiring_.options.quota_bytes));
                                 response.set_leader(view.leader.value);
@@ -91,7 +92,15 @@ void MaintenanceService::Alarm(std::string_view message, const Reply& reply) {
 
 void MaintenanceService::Defragment(std::string_view message, const Reply& reply) {
   etcdserverpb::DefragmentRequest wire;
-  if (ParseRequest(message, &wire, reply)) reply.Send(etcdserverpb::DefragmentResponse());
+  if (!ParseRequest(message, &wire, reply)) return;
+
+  const auto await_end = [this, reply](std::uint64_t, Revision) {
+    PollUntilDone(wiring_, coord::DefragmentQuery(), reply, [reply] { reply.Send(etcdserverpb::DefragmentResponse()); });
+  };
+  // Operators usually defragment right after a compaction, whose records are then still being removed.
+  PollUntilDone(wiring_, coord::RemovalQuery{wiring_.backend.cluster().revision}, reply, [this, reply, await_end] {
+    ReadThen<std::uint64_t>(wiring_.backend, coord::DefragmentQuery{.starts = true}, reply, await_end);
+  });
 }
 
 void MaintenanceService::MoveLeader(std::string_view message, const Reply& reply) {

@@ -17,7 +17,7 @@ class MaintenanceService {
 
   void Status(std::string_view message, const Reply& reply);
   void Alarm(std::string_view message, const Reply& reply);
-  // Answered at once: the engine compacts itself in the background, and nothing stops for it.
+  // Answers once this node has freed the disk space of the compacted records. Other requests are served meanwhile.
   void Defragment(std::string_view message, const Reply& reply);
   void MoveLeader(std::string_view message, const Reply& reply);
   void Hash(std::string_view message, const Reply& reply);

@@ -8,6 +8,7 @@
 
 #include "coord/checks.h"
 #include "coord/errors.h"
+#include "frontend/etcd/calls/poll.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/kv/wire_encoder.h"
@@ -240,9 +241,19 @@ void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Re
 void KvService::Compact(std::string_view message, const Reply& reply) {
   etcdserverpb::CompactionRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
-  // `physical` is ignored. Compacted records are removed in the background, and no reader can see them meanwhile.
-  ProposeAndAnswer<etcdserverpb::CompactionResponse, coord::CompactResponse>(
-      message.size(), coord::CompactRequest{.revision = wire.revision()}, reply);
+  const coord::CompactRequest request{.revision = wire.revision()};
+  if (!wire.physical()) {
+    ProposeAndAnswer<etcdserverpb::CompactionResponse, coord::CompactResponse>(message.size(), request, reply);
+    return;
+  }
+
+  ProposeWhenAnswerFits(request, reply, [this, request, reply](const coord::CommandOutcome& outcome) {
+    PollUntilDone(wiring_, coord::RemovalQuery{request.revision}, reply, [this, reply, revision = outcome.revision] {
+      etcdserverpb::CompactionResponse response;
+      FillHeader(wiring_.backend, revision, response.mutable_header());
+      reply.Send(response);
+    });
+  });
 }
 
 }  // namespace quorate::frontend::etcd
