@@ -24,7 +24,7 @@ sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
 import slices  # noqa: E402
 
-REACTORS = {1: 0, 2: 0, 4: 3, 8: 6}  # Maps a number of cores to the server's default number of worker threads.
+REACTORS = {1: 0, 2: 1, 4: 3, 8: 6}  # Maps a number of cores to the server's default number of worker threads.
 PLOT = servers.ROOT / "docs/reference/cores.svg"
 Table = list[list[str]]
 

@@ -117,12 +117,14 @@ int Main(int argc, char** argv) {
 
 // Read by jemalloc, where it is linked in: few arenas, since one thread allocates most (edges make their own), and what
 // was freed goes back to the system within seconds (docs/dev/design/004-cost-of-a-request.md). A thread's cache holds
-// the small objects of a whole burst of requests.
+// the small objects of a whole burst of requests. It also holds the 16 KiB that LZ4 takes with calloc for each block of
+// a sorted file. Outside the cache, jemalloc clears those with madvise, and the page faults cost more than LZ4.
 extern "C" {
 extern const char* malloc_conf;
 const char* malloc_conf =
     "narenas:2,lg_extent_max_active_fit:12,dirty_decay_ms:3000,muzzy_decay_ms:0,"
-    "tcache_nslots_small_min:256,tcache_nslots_small_max:1024,tcache_gc_incr_bytes:4194304,tcache_max:4096";
+    "lg_tcache_nslots_mul:4,tcache_nslots_small_max:1024,tcache_nslots_large:4,tcache_gc_incr_bytes:4194304,"
+    "tcache_max:20480";
 }
 
 int main(int argc, char** argv) {

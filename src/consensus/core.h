@@ -323,6 +323,7 @@ Result<std::unique_ptr<Core>> MakeCore(Protocol protocol, const Options& options
 // Encodes an entry without its index for log records and messages (format version 1); the decoder's payload shares
 // `input`'s memory.
 void EncodeEntry(const Entry& entry, Writer& w);
+void EncodeEntryHead(const Entry& entry, Writer& w);        // All but the bytes of the payload, which come last.
 void EncodeEntryWithLength(const Entry& entry, Writer& w);  // As a byte string, which Reader::GetBytes returns.
 std::optional<Entry> DecodeEntry(const Bytes& input);
 

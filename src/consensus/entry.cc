@@ -2,10 +2,8 @@
 #include "consensus/core.h"
 
 namespace quorate::consensus {
-namespace {
 
-// Writes all but the bytes of the payload.
-void PutHead(const Entry& entry, Writer& w) {
+void EncodeEntryHead(const Entry& entry, Writer& w) {
   w.Put8(1);  // format version
   w.PutId(entry.ballot.owner);
   w.PutVarint(entry.ballot.number);
@@ -16,16 +14,14 @@ void PutHead(const Entry& entry, Writer& w) {
   w.PutVarint(entry.payload.size());
 }
 
-}  // namespace
-
 void EncodeEntry(const Entry& entry, Writer& w) {
-  PutHead(entry, w);
+  EncodeEntryHead(entry, w);
   w.PutRaw(entry.payload.view());
 }
 
 void EncodeEntryWithLength(const Entry& entry, Writer& w) {
   Writer head;
-  PutHead(entry, head);
+  EncodeEntryHead(entry, head);
   w.PutVarint(head.size() + entry.payload.size());
   w.PutRaw(head.view());
   w.PutRaw(entry.payload.view());

@@ -135,6 +135,7 @@ class Encoder {
     }
     out_.Put8(static_cast<std::uint8_t>(Field::kEnd));
   }
+  void Skip(std::size_t bytes) { out_.PutRaw(std::string(bytes, '\0')); }
   void Body(const CommandBody& body) {
     out_.Put8(RulesOf(body).number);
     kEncoders[body.index()](body, &out_);
@@ -285,16 +286,47 @@ class Decoder {
   const std::size_t size_;
 };
 
+// Counts the puts of the branch for success, which has nearly all large values.
+std::size_t SizeHintOf(const TxnRequest& txn) {
+  constexpr std::size_t kKeyCopies = 3;  // Kubernetes also compares the key, and reads it in the other branch.
+  constexpr std::size_t kOperationBytes = 32;
+  std::size_t bytes = 0;
+  for (const RequestOp& operation : txn.success) {
+    if (const auto* put = std::get_if<PutRequest>(&operation))
+      bytes += kOperationBytes + kKeyCopies * put->key.size() + put->value.size();
+  }
+  return bytes;
+}
+
 std::size_t SizeHint(const CommandBody& body) {
   constexpr std::size_t kEnvelopeBytes = 64;
   if (const auto* put = std::get_if<PutRequest>(&body)) return kEnvelopeBytes + put->key.size() + put->value.size();
+  if (const auto* txn = std::get_if<TxnRequest>(&body)) return kEnvelopeBytes + SizeHintOf(*txn);
   if (const auto* change = std::get_if<ChangeConsul>(&body)) return kEnvelopeBytes + change->operations.size();
   return kEnvelopeBytes;
 }
 
 }  // namespace
 
+std::shared_ptr<EncodedBody> EncodeBodyAhead(const CommandBody& body, std::size_t envelope_bytes) {
+  const bool has_values = std::holds_alternative<PutRequest>(body) || std::holds_alternative<TxnRequest>(body);
+  if (!has_values || SizeHint(body) <= Bytes::kInlineMax) return nullptr;  // The entry would be a copy anyway.
+
+  Encoder encoder(envelope_bytes + SizeHint(body));
+  encoder.Skip(envelope_bytes);
+  encoder.Body(body);
+  return std::make_shared<EncodedBody>(EncodedBody{std::move(encoder).Take(), envelope_bytes});
+}
+
 [[gnu::flatten]] std::string EncodeCommand(const Command& command) {
+  if (EncodedBody* ahead = command.encoded_body.get(); ahead != nullptr && !ahead->bytes.empty()) {
+    Encoder encoder(0);
+    encoder.Head(command.envelope);
+    const std::string envelope = std::move(encoder).Take();
+    ahead->bytes.replace(0, std::exchange(ahead->envelope_bytes, envelope.size()), envelope);
+    return std::exchange(ahead->bytes, {});
+  }
+
   constexpr std::size_t kOriginBytes = 64;
   Encoder encoder(SizeHint(command.body) + (command.envelope.origin ? kOriginBytes : 0));
   encoder.Head(command.envelope);

@@ -73,11 +73,22 @@ inline const KindRules& RulesOf(const CommandBody& body) {
 template <class Body>
 inline constexpr bool kIsAuthBody = AuthKinds::kContains<Body>;
 
+// The encoded body of a command, behind room for its envelope.
+struct EncodedBody {
+  std::string bytes;  // Empty once it was used.
+  std::size_t envelope_bytes = 0;
+};
+
 struct Command {
   Envelope envelope;
   CommandBody body;
+  std::shared_ptr<EncodedBody> encoded_body = nullptr;  // See EncodeBodyAhead. If it is set, `body` must not change.
 };
 
+// Encodes a put or a transaction with large values, so that the group's thread need not copy them. Returns null for any
+// other body. The envelope is not complete yet, so `envelope_bytes` is a guess. If that is wrong, EncodeCommand moves
+// the body, and corrects the number for the next guess.
+std::shared_ptr<EncodedBody> EncodeBodyAhead(const CommandBody& body, std::size_t envelope_bytes);
 std::string EncodeCommand(const Command& command);
 // Values share `encoded`'s memory. UNIMPLEMENTED: of a newer build; DATA_LOSS: damaged.
 Result<Command> DecodeCommand(const Bytes& encoded);

@@ -30,7 +30,7 @@ namespace quorate::coord {
 namespace {
 
 constexpr int kReadAttemptsMax = 100;
-constexpr std::size_t kExpectedMax = 128;        // what more would fetch is gone from the cache before it is used
+constexpr std::size_t kExpectedMax = 64;
 constexpr std::uint64_t kRetryNs = 100'000'000;  // after a read that failed
 constexpr std::uint64_t kSparingShare = 10;
 constexpr std::uint64_t kSparingPatience = 60;
@@ -68,7 +68,7 @@ class GroupMachine final : public Machine {
         znode_chores_(options_.reap_znodes_every_ns),
         applied_(engine.flushed()) {}
 
-  void Expect(std::span<const consensus::Entry> entries) override;
+  void Expect(std::span<const consensus::Entry* const> entries) override;
   bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override;
   Status halted() const override { return halted_; }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override;
@@ -238,12 +238,12 @@ class GroupMachine final : public Machine {
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
-void GroupMachine::Expect(std::span<const consensus::Entry> entries) {
+void GroupMachine::Expect(std::span<const consensus::Entry* const> entries) {
   std::array<std::string_view, kExpectedMax> keys;
   std::size_t count = 0;
-  for (const consensus::Entry& entry : entries.first(std::min(entries.size(), keys.size()))) {
-    if (entry.kind != consensus::EntryKind::kCommand) continue;
-    if (const std::string_view key = KeyOfPut(entry.payload.view()); !key.empty()) keys.at(count++) = key;
+  for (const consensus::Entry* entry : entries.first(std::min(entries.size(), keys.size()))) {
+    if (entry->kind != consensus::EntryKind::kCommand) continue;
+    if (const std::string_view key = KeyOfPut(entry->payload.view()); !key.empty()) keys.at(count++) = key;
   }
   keyspace().PrefetchForPuts(std::span(keys).first(count));
 }

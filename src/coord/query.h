@@ -111,10 +111,10 @@ struct PasswordInfo {
   std::optional<UserRecord> user;
 };
 
-using QueryKinds = std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery,
-                                StatusQuery, AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery,
-                                TokenQuery, LocksQuery, AwaitTicket, CancelAwaitTicket, PartQuery, RemovalQuery,
- DefragmentQuery>;
+using QueryKinds =
+    std::variant<RangeQuery, TxnQuery, SizeQuery, HashQuery, LeaseQuery, LeasesQuery, MembersQuery, StatusQuery,
+                 AuthQuery, UserQuery, RoleQuery, NamesQuery, PasswordQuery, MayReadQuery, TokenQuery, LocksQuery,
+                 AwaitTicket, CancelAwaitTicket, PartQuery, RemovalQuery, DefragmentQuery>;
 using AnswerKinds =
     std::variant<std::monostate, RangeAnswer, TxnResponse, std::uint64_t, HashKv, std::optional<LeaseInfo>, LeaseIds,
                  std::vector<MemberInfo>, StatusInfo, AuthState, UserRecord, RoleRecord, Names, PasswordInfo, TokenInfo,

@@ -38,12 +38,13 @@ class File {
   // flight per file; REQUIRES that no other call is made on this file until then.
   using Written = std::function<void(Status status, std::string data)>;
   void WriteAndSync(std::uint64_t offset, std::string data, Written done) {
-    RunThenWriteAndSync(nullptr, offset, std::move(data), std::move(done));
+    PrepareWriteAndSync(
+        offset, [data = std::move(data)]() mutable { return std::move(data); }, std::move(done));
   }
-  // Like WriteAndSync, but the writing thread first runs `prelude`, unless it is empty. The prelude may block, and may
-  // use other files. It is for a small write that must neither block the caller nor wake a thread of its own.
-  virtual void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
-                                   Written done) = 0;
+  // Like WriteAndSync, but the writing thread calls `prepare` once to get the data. That call may block, and may use
+  // other files. It is for work that must neither block the caller nor wake a thread of its own.
+  using Prepare = std::function<std::string()>;
+  virtual void PrepareWriteAndSync(std::uint64_t offset, Prepare prepare, Written done) = 0;
 };
 
 class Disk {

@@ -187,12 +187,11 @@ class FailingDisk::FailingFile final : public File {
     RETURN_IF_ERROR(disk_.MaybeFail(DiskCall::kAllocate, path_));
     return real_->Preallocate(size);
   }
-  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
-                           Written done) override {
+  void PrepareWriteAndSync(std::uint64_t offset, Prepare prepare, Written done) override {
     Status status = disk_.MaybeFail(DiskCall::kWrite, path_);
     if (status.ok()) status = disk_.MaybeFail(DiskCall::kSync, path_);
-    if (status.ok()) return real_->RunThenWriteAndSync(std::move(prelude), offset, std::move(data), std::move(done));
-    if (prelude) prelude();
+    if (status.ok()) return real_->PrepareWriteAndSync(offset, std::move(prepare), std::move(done));
+    std::string data = prepare();
     (void)real_->Write(offset, std::string_view(data).substr(0, data.size() / 2));
     disk_.executor_.Post(
         [done = std::move(done), status = std::move(status), data = std::move(data)] { done(status, data); });

@@ -99,13 +99,16 @@ TEST_P(DiskContract, WriteAndSyncCompletesLaterOnTheExecutor) {
   EXPECT_EQ(*file->Read(2, 3), "xyz");
 }
 
-TEST_P(DiskContract, PreludeRunsBeforeTheWrite) {
+TEST_P(DiskContract, PreparationRunsBeforeTheWrite) {
   const std::unique_ptr<File> file = MustCreate("f");
   const std::unique_ptr<File> same_file = std::move(disk_->Open("f").value());
-  const auto prelude = [&] { EXPECT_TRUE(same_file->Write(0, "abc").ok()); };
+  const auto prepare = [&] {
+    EXPECT_TRUE(same_file->Write(0, "abc").ok());
+    return std::string("x");
+  };
   bool done = false;
 
-  file->RunThenWriteAndSync(prelude, 1, "x", [&](const Status& status, const std::string&) { done = status.ok(); });
+  file->PrepareWriteAndSync(1, prepare, [&](const Status& status, const std::string&) { done = status.ok(); });
 
   ASSERT_TRUE(executor_.RunUntil([&] { return done; }));
   EXPECT_EQ(*file->Read(0, 3), "axc");

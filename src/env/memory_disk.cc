@@ -309,11 +309,10 @@ class MemoryFile final : public File {
     return Resize(DiskOp::kPreallocate, size);
   }
 
-  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
-                           Written done) override {
+  void PrepareWriteAndSync(std::uint64_t offset, Prepare prepare, Written done) override {
     CHECK(!*in_flight_) << inode_->path << ": two WriteAndSync at once";
     if (Dead()) return;  // without power nothing completes
-    if (prelude) prelude();
+    std::string data = prepare();
     *in_flight_ = true;
     const std::uint64_t delay = disk_->latency ? disk_->latency(inode_->path, data.size()) : 0;
     Status written = disk_->Write(*inode_, offset, data);

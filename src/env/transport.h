@@ -31,11 +31,11 @@ class Transport {
   // Queues a frame on the current link; dropped without a word when there is none or the queue is over its byte cap
   // (the link is then closed: a LinkDown follows, so a protocol that counts on FIFO notices).
   virtual void Send(ReplicaId peer, Bytes frame) = 0;
-  // Sends `head` and `body` as one frame. A transport that adds a header of its own can then copy the body only once.
-  virtual void SendJoined(ReplicaId peer, std::string_view head, std::string_view body) {
+  // Sends `head` and `body` as one frame. A transport can override this to avoid the copy of the body.
+  virtual void SendJoined(ReplicaId peer, std::string_view head, const Bytes& body) {
     Send(peer, EncodeBytes(head.size() + body.size(), [&](Writer& out) {
            out.PutRaw(head);
-           out.PutRaw(body);
+           out.PutRaw(body.view());
          }));
   }
   // Returns the size of the frames that wait in this process for the link to `peer`.

@@ -35,8 +35,8 @@ struct LoadOptions {
   std::size_t key_bytes = 16;
   std::size_t value_bytes = 128;
   bool varies_values = false;  // Each put has another value, of which a third is random. For LoadKind::kPut.
-  bool serializable = false;  // reads from the asked member's state
-  bool hold_watch = false;    // Each connection keeps a watch open, on a key that is never written.
+  bool serializable = false;   // reads from the asked member's state
+  bool hold_watch = false;     // Each connection keeps a watch open, on a key that is never written.
   double timeout_seconds = 5;
   std::vector<int> pids;  // of the servers
 };

@@ -32,7 +32,7 @@ double MachineBusySeconds();  // of all processors together, since boot
 struct WindowUsage {
   double client_cpu_seconds = 0;
   double server_cpu_seconds = 0;
-  double main_thread_cpu_seconds = 0;  // The largest among the servers' first threads.
+  double main_thread_cpu_seconds = 0;       // The largest among the servers' first threads.
   std::uint64_t server_resident_bytes = 0;  // at its end
   double other_cpu_seconds = 0;             // of whatever else ran on this machine: the noise
   std::uint64_t machine_disk_write_bytes = 0;

@@ -1,6 +1,7 @@
 #include "replica/apply_queue.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/bug.h"
@@ -26,7 +27,6 @@ ApplyQueue::ApplyQueue(StateMachine& machine, const env::Clock& clock, LogIndex 
 }
 
 void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
-  if (entries.size() > 1 && queue_.empty() && !blocked_ && !paused_) machine_.Expect(entries);
   for (consensus::Entry& entry : entries) {
     CHECK(entry.index == decided_.Next()) << "entry " << entry.index.value << " decided after " << decided_.value;
     decided_ = entry.index;
@@ -48,6 +48,7 @@ bool ApplyQueue::Run(const Executed& executed) {
       wake_();
       break;
     }
+    if (queue_.front().index > expected_ && queue_.size() > 1) AnnounceNext();
     const std::uint64_t started_ns = first_started_ns_.value_or(now_ns);
     first_started_ns_ = started_ns;
     if (!Prepared(queue_.front())) break;
@@ -65,6 +66,16 @@ bool ApplyQueue::Run(const Executed& executed) {
     if (now_ns > started_ns + kSlowApplyNs) ++slow_applies_;
   }
   return machine_.applied() != before;
+}
+
+// What the machine fetched for more entries would be gone from the processor's cache before it is used.
+void ApplyQueue::AnnounceNext() {
+  constexpr std::size_t kAnnouncedMax = 64;
+  std::array<const consensus::Entry*, kAnnouncedMax> next{};
+  const std::size_t count = std::min(queue_.size(), next.size());
+  for (std::size_t i = 0; i < count; ++i) next.at(i) = &queue_[i];
+  expected_ = queue_[count - 1].index;
+  machine_.Expect(std::span(next).first(count));
 }
 
 bool ApplyQueue::Prepared(const consensus::Entry& entry) {

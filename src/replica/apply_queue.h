@@ -58,6 +58,7 @@ class ApplyQueue {
   std::uint64_t slow_applies() const { return slow_applies_; }
 
  private:
+  void AnnounceNext();
   bool Prepared(const consensus::Entry& entry);
   void StopWaiting();
   void PopFront();
@@ -66,6 +67,7 @@ class ApplyQueue {
   const env::Clock& clock_;
   const std::function<void()> wake_;
   std::deque<consensus::Entry> queue_;
+  LogIndex expected_;  // The last entry that was given to StateMachine::Expect.
   std::uint64_t bytes_ = 0;
   LogIndex decided_;
   std::optional<std::uint64_t> first_started_ns_;  // When the first entry had its turn.

@@ -170,7 +170,7 @@ void Driver::SendNow(const consensus::Outbound& out) {
     QUORATE_PROBE(replica_held_message_outlives_its_session);
     return;
   }
-  env_.transport.SendJoined(out.to, message_head_.view(), out.payload.view());
+  env_.transport.SendJoined(out.to, message_head_.view(), out.payload);
 }
 
 void Driver::SetLink(ReplicaId peer, LinkId link) {

@@ -575,7 +575,8 @@ class GroupImpl final : public Group, private DriverListener, private SnapshotHo
     const std::int64_t wall_ns = env_.clock.WallNs();
     while (std::optional<WaitingProposal> next = proposals_.NextWaiting()) {
       if (Leads() && next->members == nullptr) env_.machine.Stamp(next->command, now_ns, wall_ns);
-      Bytes command = Bytes::Copy(next->command);
+      next->sent_command = Bytes(std::exchange(next->command, {}));
+      Bytes command = next->sent_command;
       std::optional<consensus::Membership> members;
       if (next->members != nullptr) members = *next->members;
       const ProposalId id = proposals_.MarkSent(*std::move(next), leader);

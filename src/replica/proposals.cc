@@ -61,7 +61,8 @@ std::function<void(ProposeResult)> Proposals::Executed(ProposalId id) {
 void Proposals::Refused(ProposalId id) {
   const auto it = sent_.find(id.value);
   if (it == sent_.end()) return;
-  waiting_.push_back(std::move(it->second.proposal));
+  WaitingProposal& proposal = waiting_.emplace_back(std::move(it->second.proposal));
+  if (!proposal.sent_command.empty()) proposal.command = std::exchange(proposal.sent_command, {}).ToString();
   out_of_turn_ = true;
   sent_.erase(it);
 }

@@ -36,6 +36,7 @@ struct WaitingProposal {
   std::unique_ptr<const consensus::Membership> members = nullptr;  // a change of members, instead of a command
   std::size_t bytes = 0;                                           // as admitted: a stamp may lengthen it
   std::uint64_t turn = 0;                                          // of its admission
+  Bytes sent_command = {};  // Takes the place of `command` once it is sent, and shares its memory with the entry.
 };
 
 class Proposals {

@@ -66,7 +66,7 @@ class StateMachine {
  public:
   virtual ~StateMachine() = default;
   // A hint: these come soon. What they will touch may be fetched into the processor's cache, all at once.
-  virtual void Expect(std::span<const consensus::Entry>) {}
+  virtual void Expect(std::span<const consensus::Entry* const>) {}
   // Whether everything that Apply(entry) may read is in memory. If not, it is being loaded (or the machine waits for
   // its engine to catch up), and `ready` is called once, later: then ask again. REQUIRES `entry` to be the one after
   // applied(); once prepared, it stays so until it is applied.

@@ -53,7 +53,7 @@ StorageOptions DrawStorage(SeededRandom& random) {
   storage.machine.memory_bytes = std::uint64_t{32 << 10} << random.Below(4);
   storage.machine.buffer.batch_bytes = std::uint64_t{512} << random.Below(6);
   storage.machine.buffer.batch_records = random.Between(3, 60);
-  storage.machine.buffer.region_revisions = Revision{1} << random.Between(1, 7);
+  storage.machine.buffer.stripe_revisions = Revision{1} << random.Between(1, 7);
   return storage;
 }
 
@@ -73,7 +73,8 @@ void DrawSmallSteps(SeededRandom& random, StorageOptions& storage) {
                   .compaction_run = draw(3),
                   .hash_chunk = draw(8),
                   .segment_keys = 4,
-                  .sweep_batch = draw(8)};
+                  .sweep_batch = draw(8),
+                  .sweep_part_bytes = draw(1'000)};
   machine.balance_entries = draw(16);
   storage.watch_appetite = draw(8);
 }

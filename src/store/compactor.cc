@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint64_t kRetryNs = 500'000'000;
 constexpr std::size_t kChunkBytesMax = 4 << 20;  // Long keys must not use up the memory that a full node has left.
 constexpr std::size_t kRowsPerWrittenRecord = 2;
-constexpr std::size_t kPrefetchDistance = 8;
+constexpr std::size_t kPrefetchRows = 32;
 
 }  // namespace
 
@@ -134,7 +134,7 @@ void Compactor::RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from) {
   const std::size_t to = std::min(rows.size(), from + TakeStepRows());
   Step step;
   for (std::size_t i = from; i < to; ++i) {
-    if (i + kPrefetchDistance < to) parts_.index.ExpectFind(rows[i + kPrefetchDistance].user_key);
+    if ((i - from) % kPrefetchRows == 0) Prefetch(std::span(rows).subspan(i, std::min(kPrefetchRows, to - i)));
     bool keep = !rows[i].is_own || Prune(rows[i], &step);
     if (QUORATE_BUG(mvcc_background_compaction_drops_live) && i + 1 == to && rows[i].is_own) keep = false;
     if (keep) {
@@ -153,6 +153,14 @@ void Compactor::RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from) {
     ReadChunk();
   } else {
     EndPass();
+  }
+}
+
+// Each look-up in a large index misses the CPU cache several times. The misses of a batch overlap.
+void Compactor::Prefetch(std::span<const Row> rows) const {
+  for (const Row& row : rows) parts_.index.ExpectFind(row.user_key);
+  for (const Row& row : rows) {
+    if (const KeyHistory* history = parts_.index.Find(row.user_key)) history->ExpectAppend();
   }
 }
 
@@ -210,7 +218,7 @@ void Compactor::EndPass() {
   parts_.counts.ForgetBefore(at_);
   timeline_.buffer.local().compacted[parts_.model] = at_;
   running_ = false;
-  timeline_.sweeper.SweepDueRegions();
+  timeline_.sweeper.SweepDueStripes();
   Wake();
 }
 

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -54,6 +55,7 @@ class Compactor {
   void ReadChunk();
   void RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from);
   std::size_t TakeStepRows();
+  void Prefetch(std::span<const Row> rows) const;
   bool Prune(const Row& row, Step* step);
   void Take(const Row& row, Step* step);
   void Remove(const Step& step);
@@ -65,7 +67,7 @@ class Compactor {
   bool running_ = false;
   Revision first_ = 0;  // the pass covers the records of [first_, at_]
   Revision at_ = 0;
-  Revision next_ = 0;                   // not yet read
+  Revision next_ = 0;                  // not yet read
   std::uint64_t written_at_step_ = 0;  // TimelineState::records_written at the last step.
   std::uint64_t records_removed_ = 0;
 };

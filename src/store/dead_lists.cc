@@ -32,14 +32,14 @@ TableWrite EncodeDeadList(std::span<const DeadRecord> records) {
 
 }  // namespace
 
-std::vector<TableWrite> EncodeDeadLists(std::vector<DeadRecord> records, Revision region_size) {
+std::vector<TableWrite> EncodeDeadLists(std::vector<DeadRecord> records, Revision stripe_size) {
   std::ranges::sort(records, {}, &DeadRecord::key);
 
   std::vector<TableWrite> rows;
   for (auto first = records.begin(); first != records.end();) {
-    const Revision region = RegionOf(first->key.revision, region_size);
-    const auto is_in_region = [&](const DeadRecord& record) { return record.key.revision - region < region_size; };
-    const auto end = std::partition_point(first, records.end(), is_in_region);
+    const Revision stripe = RoundDown(first->key.revision, stripe_size);
+    const auto is_in_stripe = [&](const DeadRecord& record) { return record.key.revision - stripe < stripe_size; };
+    const auto end = std::partition_point(first, records.end(), is_in_stripe);
     rows.push_back(EncodeDeadList({first, end}));
     first = end;
   }
@@ -67,8 +67,7 @@ TableScan ScanOf(const EngineView& view) {
   return std::bind_front(&EngineView::Scan, &view);
 }
 
-Status ScanDeadLists(const TableScan& scan, Revision first, Revision last,
-                     const std::function<bool(DeadList)>& visit) {
+Status ScanDeadLists(const TableScan& scan, Revision first, Revision last, const std::function<bool(DeadList)>& visit) {
   Status decoded;
   const auto visit_row = [&](std::string_view key, std::string_view value) {
     std::optional<DeadList> list = DecodeDeadList(key, value);
@@ -92,12 +91,12 @@ Status DeadRowFilter::Scan(Table table, std::string_view begin, std::string_view
     const std::string scan_from = from;
     RETURN_IF_ERROR(scan_(table, scan_from, end, [&](std::string_view table_key, std::string_view row) {
       const RecordKey key = DecodeRecordKey(table_key);
-      if (region_ == RegionOf(key.revision)) return IsDead(key) || visit(table_key, row);
+      if (region_ == RoundDown(key.revision, kRegionRevisions)) return IsDead(key) || visit(table_key, row);
       needs_lists = true;
       from = table_key;
       return false;
     }));
-    if (needs_lists) RETURN_IF_ERROR(LoadRegion(RegionOf(DecodeRecordKey(from).revision)));
+    if (needs_lists) RETURN_IF_ERROR(LoadRegion(RoundDown(DecodeRecordKey(from).revision, kRegionRevisions)));
   }
   return {};
 }

@@ -4,8 +4,8 @@
 // engine would rewrite all those files each time, however little of each has died.
 //
 // Rule: from feature level 13, the compactor appends the keys of such records to the table kDead instead. The history
-// is divided into regions of consecutive revisions, and a list stays within one region. Sweeper deletes the rows of a
-// region, together with its lists, once half of the region is dead.
+// is divided into regions of consecutive revisions (kRegionRevisions), and each region into stripes. A list stays
+// within one stripe. Sweeper deletes the rows of some stripes, together with their lists, once half of them is dead.
 //
 // Why it is safe: a list is written in the batch that would have deleted its rows, and DeadRowFilter hides those rows
 // from every scan that reaches compacted revisions. So a start, a snapshot and a hash see the same rows as if they had
@@ -30,8 +30,8 @@
 
 namespace quorate::store {
 
-// Returns the first revision of the region that holds `revision`. REQUIRES that `size` divides kRegionRevisions.
-constexpr Revision RegionOf(Revision revision, Revision size = kRegionRevisions) {
+// Returns the first revision of the region or stripe of that size that holds `revision`.
+constexpr Revision RoundDown(Revision revision, Revision size) {
   return revision - revision % size;
 }
 
@@ -46,8 +46,8 @@ struct DeadList {
   std::uint64_t bytes = 0;          // The sum of their sizes.
 };
 
-// Returns the rows of kDead for `records`, one for each region of `region_size` revisions, in ascending order.
-std::vector<TableWrite> EncodeDeadLists(std::vector<DeadRecord> records, Revision region_size);
+// Returns the rows of kDead for `records`, one for each stripe of `stripe_size` revisions, in ascending order.
+std::vector<TableWrite> EncodeDeadLists(std::vector<DeadRecord> records, Revision stripe_size);
 std::optional<DeadList> DecodeDeadList(std::string_view key, std::string_view value);
 
 // A function that behaves as EngineView::Scan.
@@ -59,8 +59,8 @@ TableScan ScanOf(const EngineView& view);  // `view` must outlive the result.
 Status ScanDeadLists(const TableScan& scan, Revision first, Revision last,
                      const std::function<bool(DeadList list)>& visit);
 
-// DeadRowFilter scans one state of the tables without the rows of dead records. It remembers the lists of one region, so
-// a scan that is continued in pieces reads each list once. Not thread-safe.
+// DeadRowFilter scans one state of the tables without the rows of dead records. It remembers the lists of one region,
+// so a scan that is continued in pieces reads each list once. Not thread-safe.
 class DeadRowFilter {
  public:
   explicit DeadRowFilter(TableScan scan) : scan_(std::move(scan)) {}

@@ -104,8 +104,8 @@ inline constexpr auto kReplicatedTables = [] {
   return all;
 }();
 
-// The history is swept in regions of this many revisions (store/dead_lists.h). An engine should keep each large region
-// in files of its own. The number is part of the disk format.
+// The history is divided into regions of this many revisions (store/dead_lists.h). An engine should keep each large
+// region in files of its own. The number is part of the disk format.
 inline constexpr Revision kRegionRevisions = 1 << 16;
 
 struct TableWrite {
@@ -123,10 +123,12 @@ using RowVisitor = std::function<void(Table table, std::string_view key, const B
 struct EngineBatch {
   LogIndex applied;                // what the tables cover once this batch is in; never goes back
   std::vector<TableWrite> writes;  // ascending by (table, key), each once
-  std::vector<TableRange> erased;  // removed first; ascending, apart from each other; none holds a key that gets a value
+  std::vector<TableRange>
+      erased;  // removed first; ascending, apart from each other; none holds a key that gets a value
   // Writes that follow `writes`, made as they are visited, so that the many rows of a batch are not in memory twice.
   std::function<void(const RowVisitor& visit)> more = nullptr;
-  std::uint64_t bytes = 0;  // about how large it is
+  std::uint64_t bytes = 0;     // about how large it is
+  bool frees_history = false;  // It deletes so much of some files of kKv and kValue that they are worth rewriting now.
 
   std::vector<TableWrite> TakeAll() && {
     if (more) {

@@ -78,7 +78,8 @@ std::unique_ptr<KeyHistory> KeyHistory::Make(std::string_view key) {
 }
 
 void KeyHistory::Append(Point point, const NewestMeta& meta) {
-  CHECK(newest_.key() < point.key()) << "record at " << point.key().revision << " appended after " << newest_.key().revision;
+  CHECK(newest_.key() < point.key()) << "record at " << point.key().revision << " appended after "
+                                     << newest_.key().revision;
   if (newest_.revision != 0) older_.Append(newest_);
   newest_ = point;
   meta_ = meta;

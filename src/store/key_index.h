@@ -162,7 +162,7 @@ class KeyIndex {
 
   absl::flat_hash_set<KeyHistory*, Hash, Equal> by_key_;
   absl::btree_set<KeyHistory*, Less> ordered_;  // owns
-  std::vector<KeyHistory*> unordered_;  // Owns the keys until EndLoad.
+  std::vector<KeyHistory*> unordered_;          // Owns the keys until EndLoad.
   bool is_loading_ = false;
   std::uint64_t key_bytes_ = 0;
   std::int64_t older_points_ = 0;

@@ -131,13 +131,18 @@ std::string EncodeRow(const Bytes& record) {
   const std::string_view whole = record.view();
   const Bytes value = ApartValue(record);
   if (value.empty()) return std::string(whole);
-  const std::size_t header = whole.size() - value.size();
-  Writer w(header + 4 + VarintSize(value.size()));
-  w.PutRaw(whole.substr(0, header));
-  w.data()[1] = static_cast<char>(kPutApart);
-  w.Put32(Crc32c(value.view()));
-  w.PutVarint(value.size());
+
+  Writer w;
+  PutRowOfApartValue(whole, value.size(), Crc32c(value.view()), &w);
   return std::move(w).Take();
+}
+
+void PutRowOfApartValue(std::string_view record, std::size_t value_size, std::uint32_t value_crc, Writer* out) {
+  const std::size_t kind_at = out->size() + 1;
+  out->PutRaw(record.substr(0, record.size() - value_size));
+  out->data()[kind_at] = static_cast<char>(kPutApart);
+  out->Put32(value_crc);
+  out->PutVarint(value_size);
 }
 
 Bytes ApartValue(const Bytes& record) {

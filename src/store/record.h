@@ -30,6 +30,10 @@
 #include "store/key_value.h"
 #include "store/model.h"
 
+namespace quorate {
+class Writer;
+}
+
 namespace quorate::store {
 
 inline constexpr std::size_t kRecordKeySize = 16;
@@ -93,6 +97,8 @@ struct RecordRow {
   std::uint64_t record_size = 0;  // of the record in one piece
 };
 std::string EncodeRow(const Bytes& record);
+// Writes the same for a record whose value is apart, given that value's size and checksum.
+void PutRowOfApartValue(std::string_view record, std::size_t value_size, std::uint32_t value_crc, Writer* out);
 Bytes ApartValue(const Bytes& record);                               // of the row of kValue; empty when there is none
 std::optional<RecordRow> DecodeRow(std::string_view row);            // nothing: damaged, or of an unknown format
 Model ModelOf(std::string_view row);                                 // REQUIRES that DecodeRow reads it

@@ -17,24 +17,24 @@ Status Sweeper::Load(const EngineView& view) {
 }
 
 void Sweeper::AddLive(Revision revision, std::uint64_t bytes) {
-  regions_.try_emplace(regions_.end(), RegionOf(revision))->second.live_bytes += bytes;
+  stripes_.try_emplace(stripes_.end(), StripeOf(revision))->second.live_bytes += bytes;
 }
 
 void Sweeper::RemoveLive(Revision revision, std::uint64_t bytes) {
-  const auto region = regions_.find(RegionOf(revision));
-  CHECK(region != regions_.end() && region->second.live_bytes >= bytes);
-  region->second.live_bytes -= bytes;
-  if (region->second.live_bytes == 0 && region->second.dead_bytes == 0) regions_.erase(region);
+  const auto stripe = stripes_.find(StripeOf(revision));
+  CHECK(stripe != stripes_.end() && stripe->second.live_bytes >= bytes);
+  stripe->second.live_bytes -= bytes;
+  if (stripe->second.live_bytes == 0 && stripe->second.dead_bytes == 0) stripes_.erase(stripe);
 }
 
 void Sweeper::AddDead(Revision revision, std::uint64_t bytes) {
-  regions_[RegionOf(revision)].dead_bytes += bytes;
+  stripes_[StripeOf(revision)].dead_bytes += bytes;
   dead_bytes_ += bytes;
 }
 
 void Sweeper::SweepAll() {
-  for (auto& [region, usage] : regions_) usage.owed_bytes = usage.dead_bytes;
-  SweepDueRegions();
+  for (auto& [stripe, usage] : stripes_) usage.owed_bytes = usage.dead_bytes;
+  SweepDueStripes();
 }
 
 void Sweeper::Defragment() {
@@ -42,25 +42,39 @@ void Sweeper::Defragment() {
   SweepAll();
 }
 
-void Sweeper::SweepDueRegions() {
+void Sweeper::SweepDueStripes() {
   if (!std::exchange(is_running_, true)) Continue();
 }
 
-std::vector<Revision> Sweeper::DueRegions() const {
+std::vector<Revision> Sweeper::DueStripes() const {
   std::vector<Revision> due;
-  for (const auto& [region, usage] : regions_) {
-    if (usage.owed_bytes != 0 || usage.dead_bytes >= usage.live_bytes) due.push_back(region);
+  for (auto first = stripes_.begin(); first != stripes_.end();) {
+    const Revision region = RoundDown(first->first, kRegionRevisions);
+    Usage part;
+    auto end = first;
+    do {
+      part.live_bytes += end->second.live_bytes;
+      part.dead_bytes += end->second.dead_bytes;
+      ++end;
+    } while (end != stripes_.end() && end->first - region < kRegionRevisions &&
+             part.live_bytes + part.dead_bytes < part_bytes_);
+
+    const bool is_half_dead = part.dead_bytes >= part.live_bytes;
+    for (; first != end; ++first) {
+      const auto& [stripe, usage] = *first;
+      if (usage.owed_bytes != 0 || (is_half_dead && usage.dead_bytes != 0)) due.push_back(stripe);
+    }
   }
   return due;
 }
 
 bool Sweeper::OwesBytes() const {
-  return std::ranges::any_of(regions_, [](const auto& region) { return region.second.owed_bytes != 0; });
+  return std::ranges::any_of(stripes_, [](const auto& stripe) { return stripe.second.owed_bytes != 0; });
 }
 
 // Each round starts with a flush. The engine then has all lists that were counted so far, and none that was swept.
 void Sweeper::Continue() {
-  std::vector<Revision> due = DueRegions();
+  std::vector<Revision> due = DueStripes();
   if (due.empty() && !defragments_) {
     is_running_ = false;
     return;
@@ -84,14 +98,14 @@ void Sweeper::Continue() {
   }));
 }
 
-void Sweeper::ReadLists(std::vector<Revision> regions) {
+void Sweeper::ReadLists(std::vector<Revision> stripes) {
   const auto lists = std::make_shared<std::vector<DeadList>>();
-  auto read = [lists, regions = std::move(regions), size = buffer_.options().region_revisions,
+  auto read = [lists, stripes = std::move(stripes), size = buffer_.options().stripe_revisions,
                records_max = batch_records_](const EngineView& view) -> Status {
     std::size_t records = 0;
-    for (const Revision region : regions) {
+    for (const Revision stripe : stripes) {
       const std::size_t lists_before = lists->size();
-      RETURN_IF_ERROR(ScanDeadLists(ScanOf(view), region, region + (size - 1), [&](DeadList list) {
+      RETURN_IF_ERROR(ScanDeadLists(ScanOf(view), stripe, stripe + (size - 1), [&](DeadList list) {
         records += list.records.size();
         lists->push_back(std::move(list));
         return records < records_max;
@@ -113,17 +127,17 @@ void Sweeper::ReadLists(std::vector<Revision> regions) {
 
 void Sweeper::Sweep(std::vector<DeadList> lists) {
   for (const DeadList& list : lists) {
-    const auto region = regions_.find(RegionOf(list.records.front().key.revision));
-    if (region == regions_.end() || region->second.dead_bytes < list.bytes) {
+    const auto stripe = stripes_.find(StripeOf(list.records.front().key.revision));
+    if (stripe == stripes_.end() || stripe->second.dead_bytes < list.bytes) {
       (void)buffer_.ReportDamage(Status::DataLoss("a list of compacted records was not found at the start"));
       return;
     }
 
-    Usage& usage = region->second;
+    Usage& usage = stripe->second;
     usage.dead_bytes -= list.bytes;
     usage.owed_bytes -= std::min(usage.owed_bytes, list.bytes);
     dead_bytes_ -= list.bytes;
-    if (usage.live_bytes == 0 && usage.dead_bytes == 0) regions_.erase(region);
+    if (usage.live_bytes == 0 && usage.dead_bytes == 0) stripes_.erase(stripe);
   }
 
   buffer_.Sweep(std::move(lists));

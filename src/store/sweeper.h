@@ -1,13 +1,14 @@
-// Sweeper deletes the rows of dead records (store/dead_lists.h), one region of the history at a time.
+// Sweeper deletes the rows of dead records (store/dead_lists.h), in parts of the history that are about a file's size.
 //
-// It counts the live and the dead bytes of each region, and sweeps a region once at least half of it is dead. The
-// engine then rewrites the region's files in one pass. So the files hold at most twice the retained history, and no
-// more is rewritten than has died.
+// It counts the live and the dead bytes of each stripe. Adjacent stripes form a part, which ends with its region or
+// when it is large enough. Once at least half of a part is dead, Sweeper deletes all its dead rows in one batch, and
+// the engine rewrites its files in one pass. So the files hold at most twice the retained history, and about as much is
+// rewritten as has died.
 //
 // A timeline has one, for all its models. Not thread-safe: use it on the engine's executor. Only Load and AddLive may
 // run on the thread that opens the timeline.
 //
-// Invariant: the dead bytes of a region are the sum over its lists, whether they are in the engine or in the buffer.
+// Invariant: the dead bytes of a stripe are the sum over its lists, whether they are in the engine or in the buffer.
 #pragma once
 
 #include <cstddef>
@@ -24,9 +25,10 @@ namespace quorate::store {
 
 class Sweeper {
  public:
-  // One batch deletes the rows of about `batch_records` records at most. The work ends with `lifetime`.
-  Sweeper(WriteBuffer& buffer, const LifetimeGuard& lifetime, std::size_t batch_records)
-      : buffer_(buffer), lifetime_(lifetime), batch_records_(batch_records) {}
+  // A part ends at `part_bytes`. One batch deletes about `batch_records` records at most. All work ends with
+  // `lifetime`.
+  Sweeper(WriteBuffer& buffer, const LifetimeGuard& lifetime, std::uint64_t part_bytes, std::size_t batch_records)
+      : buffer_(buffer), lifetime_(lifetime), part_bytes_(part_bytes), batch_records_(batch_records) {}
 
   Status Load(const EngineView& view);  // Counts the stored lists. Blocks.
 
@@ -35,8 +37,8 @@ class Sweeper {
   void RemoveLive(Revision revision, std::uint64_t bytes);
   void AddDead(Revision revision, std::uint64_t bytes);
 
-  void SweepDueRegions();
-  void SweepAll();  // Sweeps every region that has a dead record now.
+  void SweepDueStripes();
+  void SweepAll();  // Sweeps every stripe that has a dead record now.
   // Sweeps all, and then makes the engine give the space back. is_defragmenting() is true until that is done.
   void Defragment();
 
@@ -50,18 +52,19 @@ class Sweeper {
     std::uint64_t owed_bytes = 0;  // What SweepAll has yet to sweep. Later deaths cannot keep that work going.
   };
 
-  Revision RegionOf(Revision revision) const { return store::RegionOf(revision, buffer_.options().region_revisions); }
-  std::vector<Revision> DueRegions() const;
+  Revision StripeOf(Revision revision) const { return RoundDown(revision, buffer_.options().stripe_revisions); }
+  std::vector<Revision> DueStripes() const;
   bool OwesBytes() const;
   void Continue();
-  void ReadLists(std::vector<Revision> regions);
+  void ReadLists(std::vector<Revision> stripes);
   void Sweep(std::vector<DeadList> lists);
   void RetryLater();
 
   WriteBuffer& buffer_;
   const LifetimeGuard& lifetime_;
+  const std::uint64_t part_bytes_;
   const std::size_t batch_records_;
-  absl::btree_map<Revision, Usage> regions_;  // By first revision. Empty regions are left out.
+  absl::btree_map<Revision, Usage> stripes_;  // By first revision. Empty stripes are left out.
   std::uint64_t dead_bytes_ = 0;
   bool defragments_ = false;
   bool is_running_ = false;

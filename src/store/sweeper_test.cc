@@ -22,7 +22,7 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-constexpr Revision kRegion = 16;
+constexpr Revision kStripe = 16;
 
 // Counts the rows that the engine holds, including the dead ones.
 std::size_t StoredRows(Harness& h, Table table) {
@@ -48,7 +48,7 @@ std::vector<std::string> VisibleKeys(Harness& h, Table table) {
 
 class SweeperTest : public testing::Test {
  protected:
-  // Fills the first region, revisions 2 to 15, with the keys "a" to "n", and the next one with "A" to "P".
+  // Fills the first stripe, revisions 2 to 15, with the keys "a" to "n", and the next one with "A" to "P".
   SweeperTest() {
     h_.AllowDeadRows();
     for (const char key : std::string("abcdefghijklmnABCDEFGHIJKLMNOP")) h_.Put({&key, 1}, large_);
@@ -61,17 +61,17 @@ class SweeperTest : public testing::Test {
   Sweeper& sweeper() { return h_.timeline().sweeper(); }
 
   const std::string large_ = std::string(kInlineValueMax + 1, 'x');
-  Harness h_{{.region_revisions = kRegion}};
+  Harness h_{{.stripe_revisions = kStripe}, {.rows = {.sweep_part_bytes = 1}, .progress = {}}};
 };
 
-TEST_F(SweeperTest, RowsStayUntilHalfOfTheirRegionIsDead) {
+TEST_F(SweeperTest, RowsStayUntilHalfOfTheirPartIsDead) {
   OverwriteAndCompact("abcdef");
   EXPECT_EQ(h_.Records().size(), 30U);
   EXPECT_EQ(StoredRows(h_, Table::kKv), 36U);
   EXPECT_EQ(sweeper().dead_bytes(), h_->size_bytes() / 30 * 6);
 
   OverwriteAndCompact("gA");
-  EXPECT_EQ(StoredRows(h_, Table::kKv), 31U) << "only the second region keeps its dead row";
+  EXPECT_EQ(StoredRows(h_, Table::kKv), 31U) << "only the second stripe keeps its dead row";
   EXPECT_EQ(StoredRows(h_, Table::kValue), 31U);
   EXPECT_EQ(StoredRows(h_, Table::kDead), 1U);
 }
@@ -122,6 +122,18 @@ TEST_F(SweeperTest, LostListFailsTheNextStart) {
   EXPECT_EQ(Timeline::Open(buffer).status().code(), StatusCode::kDataLoss);
 }
 
+TEST(DeadRowsTest, SmallStripesAreSweptOnlyTogether) {
+  Harness h({.stripe_revisions = 2});
+  h.AllowDeadRows();
+  for (const char* key : {"a", "b", "c", "d", "e", "f", "a", "b"}) h.Put(key, "v");
+  h.Compact(h->revision());
+  EXPECT_EQ(StoredRows(h, Table::kKv), 8U);
+
+  for (const char* key : {"c", "d", "e", "f"}) h.Put(key, "v");
+  h.Compact(h->revision());
+  EXPECT_EQ(StoredRows(h, Table::kKv), 6U);
+}
+
 TEST(DeadRowsTest, NoneAreLeftUnlessTheyAreAllowed) {
   Harness h;
   for (const char* key : {"a", "b", "c", "a"}) h.Put(key, "v");
@@ -161,8 +173,12 @@ TEST(DeadRowsTest, ReadersAndStartsSeeTheSameAsIfTheRowsWereDeleted) {
     std::mt19937 random(seed);
     MemoryEngineHooks failing;
     failing.read_fate = [&random] { return random() % 8 == 0 ? Status::Internal("disk error") : Status(); };
-    const RowLimits rows{.compaction_chunk = 8, .compaction_step = 2, .compaction_run = 4, .sweep_batch = 5};
-    Harness lazy({.batch_records = 10, .region_revisions = kRegion}, {.rows = rows, .progress = {}}, failing);
+    const RowLimits rows{.compaction_chunk = 8,
+                         .compaction_step = 2,
+                         .compaction_run = 4,
+                         .sweep_batch = 5,
+                         .sweep_part_bytes = random() % 5'000};
+    Harness lazy({.batch_records = 10, .stripe_revisions = kStripe}, {.rows = rows, .progress = {}}, failing);
     lazy.AllowDeadRows();
     lazy.set_settle(false);
     Harness eager;

@@ -147,7 +147,7 @@ class TimelineImpl final : public Timeline {
 
   void Start() override {
     for (const auto& keyspace : keyspaces_) keyspace->Start();
-    state_.sweeper.SweepDueRegions();
+    state_.sweeper.SweepDueStripes();
   }
   void AllowDeadRows(std::function<bool()> is_allowed) override { state_.allows_dead_rows = std::move(is_allowed); }
   Sweeper& sweeper() override { return state_.sweeper; }
@@ -291,7 +291,9 @@ void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Statu
 }
 
 void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan) {
-  for (const auto& [key, record] : records) {
+  for (const BufferedRecord& loaded : records) {
+    const RecordKey key = loaded.key;
+    const Bytes& record = loaded.record;
     // A read of a few large values must not evict all others either.
     if (is_scan ? state_.cache.HasRoomFor(record) : reads->loaded_bytes < state_.cache.capacity_bytes() / 8) {
       const std::optional<Record> decoded = DecodeRecord(record);

@@ -44,10 +44,11 @@ struct HistoryChunk {
 struct RowLimits {
   std::size_t compaction_chunk = 32'768;  // Rows per read.
   std::size_t compaction_step = 1'024;    // Rows examined per turn of the event loop, if nothing is written.
-  std::size_t compaction_run = 32;       // This many consecutive obsolete rows are deleted as a range.
+  std::size_t compaction_run = 32;        // This many consecutive obsolete rows are deleted as a range.
   std::size_t hash_chunk = 1'024;
-  std::size_t segment_keys = 2'048;  // The most keys in a segment of RangeCounter.
-  std::size_t sweep_batch = 262'144;  // Dead records whose rows one batch deletes.
+  std::size_t segment_keys = 2'048;           // The most keys in a segment of RangeCounter.
+  std::size_t sweep_batch = 262'144;          // Dead records whose rows one batch deletes.
+  std::uint64_t sweep_part_bytes = 32 << 20;  // See store/sweeper.h.
 };
 
 struct TimelineOptions {

@@ -73,7 +73,7 @@ struct TimelineState {
   std::uint64_t cold_loads = 0;
   std::uint64_t blocking_reads = 0;
   LifetimeGuard lifetime = {};  // Ended by Retire.
-  Sweeper sweeper{buffer, lifetime, rows.sweep_batch};
+  Sweeper sweeper{buffer, lifetime, rows.sweep_part_bytes, rows.sweep_batch};
   std::function<bool()> allows_dead_rows = [] { return false; };
   std::uint64_t records_written = 0;  // Since the timeline was opened.
 

@@ -20,9 +20,19 @@ constexpr std::uint64_t kSmallOverheadBytes = 128;                           // 
 constexpr std::size_t kSmallPlacesMin = 64;  // doubled as a batch grows: most groups are idle
 constexpr std::size_t kSmallPlacesMax = 1024;
 
-// What kKv holds for a record: mostly the record itself.
-Bytes RowOf(const Bytes& record) {
-  return ApartValue(record).empty() ? record : Bytes(EncodeRow(record));
+// Calls `visit` for each record. They were written long ago by another thread, so they are fetched ahead.
+template <class Visit>
+void ForEachFetched(const std::deque<BufferedRecord>& records, const Visit& visit) {
+  constexpr std::size_t kRecordsAhead = 8;
+  constexpr std::size_t kBytesAhead = 512, kCacheLineBytes = 64;
+  auto ahead = records.begin() + static_cast<std::ptrdiff_t>(std::min(kRecordsAhead, records.size()));
+  for (const BufferedRecord& record : records) {
+    if (ahead != records.end()) {
+      const std::string_view bytes = (ahead++)->record.view().substr(0, kBytesAhead);
+      for (std::size_t at = 0; at < bytes.size(); at += kCacheLineBytes) __builtin_prefetch(&bytes[at]);
+    }
+    visit(record);
+  }
 }
 
 std::uint64_t BufferedBytesOf(std::string_view key, const std::optional<Bytes>& value) {
@@ -37,7 +47,7 @@ WriteBufferOptions WriteBufferOptions::ScaledFor(std::uint64_t memory_bytes) con
   const std::uint64_t scale = std::clamp<std::uint64_t>(memory_bytes / kUnscaledMemoryBytes, 1, kScaleMax);
   // The recent past grows faster, because it is kept in whole batches.
   return {batch_bytes * scale, batch_records * scale, recent_bytes * scale * scale, backlog_bytes * scale, retry_ns,
-          region_revisions};
+          stripe_revisions};
 }
 
 std::string LocalState::Encode() const {
@@ -75,7 +85,7 @@ std::optional<LocalState> LocalState::Decode(std::string_view encoded) {
 }
 
 std::vector<TableWrite> SealedBatch::DeadListRows(Sweeps sweeps) const {
-  std::vector<TableWrite> rows = EncodeDeadLists(dead, region_revisions);
+  std::vector<TableWrite> rows = EncodeDeadLists(dead, stripe_revisions);
   if (sweeps == Sweeps::kLeftOut) return rows;
 
   for (const DeadList& list : swept) rows.push_back({Table::kDead, EncodeRecordKey(list.records.front().key), {}});
@@ -92,18 +102,28 @@ void SealedBatch::VisitRecords(Sweeps sweeps, const RowVisitor& visit) const {
   }
   std::ranges::sort(deletes, {}, &DeadRecord::key);
   for (const DeadRecord& gone : deletes) visit(Table::kKv, EncodedRecordKey(gone.key).view(), nullptr);
-  for (const BufferedRecord& record : records) {
-    const Bytes row = values_apart ? RowOf(record.record) : record.record;
+  bool has_apart_values = false;
+  ForEachFetched(records, [&](const BufferedRecord& record) {
+    if (record.apart_value_size == 0) {
+      visit(Table::kKv, EncodedRecordKey(record.key).view(), &record.record);
+      return;
+    }
+    has_apart_values = true;
+    Writer w;
+    PutRowOfApartValue(record.record.view(), record.apart_value_size, record.apart_value_crc, &w);
+    const Bytes row = std::move(w).TakeBytes();
     visit(Table::kKv, EncodedRecordKey(record.key).view(), &row);
-  }
+  });
+
   for (const DeadRecord& gone : deletes) {
     if (gone.apart) visit(Table::kValue, EncodedRecordKey(gone.key).view(), nullptr);
   }
-  if (!values_apart) return;
-  for (const BufferedRecord& record : records) {
-    const Bytes value = ApartValue(record.record);
-    if (!value.empty()) visit(Table::kValue, EncodedRecordKey(record.key).view(), &value);
-  }
+  if (!has_apart_values) return;
+  ForEachFetched(records, [&](const BufferedRecord& record) {
+    if (record.apart_value_size == 0) return;
+    const Bytes value = record.record.Slice(record.record.size() - record.apart_value_size);
+    visit(Table::kValue, EncodedRecordKey(record.key).view(), &value);
+  });
 }
 
 std::vector<TableWrite> SealedBatch::SmallOnes() const {
@@ -126,6 +146,7 @@ EngineBatch SealedBatch::Build(Sweeps sweeps) const {
   EngineBatch batch;
   batch.applied = applied;
   batch.bytes = bytes;
+  batch.frees_history = sweeps == Sweeps::kIncluded && !swept.empty();
   batch.writes = SmallOnes();
   batch.more = [this, sweeps](const RowVisitor& visit) { VisitRecords(sweeps, visit); };
   std::vector<std::pair<RecordKey, RecordKey>> runs = dropped_runs;
@@ -181,7 +202,7 @@ SealedBatch& WriteBuffer::open() {
     open_ = true;
     batches_.push_back(std::make_shared<SealedBatch>());
     batches_.back()->sequence = ++sequence_;
-    batches_.back()->region_revisions = options_.region_revisions;
+    batches_.back()->stripe_revisions = options_.stripe_revisions;
   }
   return *batches_.back();
 }
@@ -239,15 +260,18 @@ void WriteBuffer::AddCollected(CollectedRows collected) {
 }
 
 WriteBuffer::AddedRow WriteBuffer::AddRecord(RecordKey key, Bytes record) {
-  const Bytes row = RowOf(record);
-  const AddedRow added{Crc32c(row.view()), row.data() != record.data()};
+  const Bytes value = ApartValue(record);
+  const auto value_size = static_cast<std::uint32_t>(value.size());
+  const std::uint32_t value_crc = value.empty() ? 0 : Crc32c(value.view());
+  Writer row;
+  if (!value.empty()) PutRowOfApartValue(record.view(), value_size, value_crc, &row);
+  const AddedRow added{Crc32c(value.empty() ? record.view() : row.view()), !value.empty()};
   local_.hash += RecordRowHash(key, added.crc);
   ++local_.records;
 
   SealedBatch& batch = open();
-  batch.values_apart = batch.values_apart || added.apart;
   Count(record.size() + kRecordOverheadBytes);
-  batch.records.push_back({key, std::move(record)});
+  batch.records.push_back({key, std::move(record), value_size, value_crc});
   return added;
 }
 
@@ -265,9 +289,8 @@ void WriteBuffer::Sweep(std::vector<DeadList> lists) {
   Seal();
 }
 
-void WriteBuffer::Drop(const std::vector<DeadRecord>& dropped,
-                       const std::vector<std::pair<RecordKey, RecordKey>>& runs, std::uint64_t records,
-                       std::uint64_t hash) {
+void WriteBuffer::Drop(const std::vector<DeadRecord>& dropped, const std::vector<std::pair<RecordKey, RecordKey>>& runs,
+                       std::uint64_t records, std::uint64_t hash) {
   SealedBatch& batch = open();
   batch.dropped.insert(batch.dropped.end(), dropped.begin(), dropped.end());
   batch.dropped_runs.insert(batch.dropped_runs.end(), runs.begin(), runs.end());

@@ -35,7 +35,7 @@ struct WriteBufferOptions {
   std::uint64_t recent_bytes = 8 << 20;    // kept after they were written, for reading the recent past
   std::uint64_t backlog_bytes = 64 << 20;  // not yet durable: over it, proposals are to be slowed
   std::uint64_t retry_ns = 500'000'000;    // after a failed write
-  Revision region_revisions = kRegionRevisions;  // The unit of sweeping. Tests choose a divisor of the default.
+  Revision stripe_revisions = 4'096;       // See store/dead_lists.h. It must divide kRegionRevisions.
 
   // Returns these options with sizes that suit a member with that much memory. Larger batches make fewer files, and a
   // longer recent past lets a watch that was briefly blocked catch up without the disk.
@@ -57,6 +57,9 @@ struct LocalState {
 struct BufferedRecord {
   RecordKey key;
   Bytes record;
+  // In a batch, these describe a value that gets a row of kValue. The size is zero for any other record.
+  std::uint32_t apart_value_size = 0;
+  std::uint32_t apart_value_crc = 0;
 };
 
 struct SealedBatch {
@@ -64,14 +67,13 @@ struct SealedBatch {
   // Deques: while they grow nothing is moved, which at this size would keep requests waiting.
   std::deque<BufferedRecord> records;  // ascending
   std::deque<TableWrite> small;        // of every table but kKv and kValue, as they came: the last one of a key counts
-  std::vector<DeadRecord> dropped;  // compaction's
+  std::vector<DeadRecord> dropped;     // compaction's
   std::vector<std::pair<RecordKey, RecordKey>> dropped_runs;  // [first, last], nothing between is kept
-  std::vector<DeadRecord> dead;  // Their rows stay, and they go into dead lists.
-  std::vector<DeadList> swept;   // These lists are deleted, with the rows that they name.
-  Revision region_revisions = kRegionRevisions;
+  std::vector<DeadRecord> dead;                               // Their rows stay, and they go into dead lists.
+  std::vector<DeadList> swept;                                // These lists are deleted, with the rows that they name.
+  Revision stripe_revisions = 0;
   std::uint64_t bytes = 0;
   std::uint64_t sequence = 0;
-  bool values_apart = false;  // there are records whose value goes to kValue
 
   enum class Sweeps : std::uint8_t { kIncluded, kLeftOut };  // A reader that hides dead rows does not need them.
   // REQUIRES that this outlives what it returns.

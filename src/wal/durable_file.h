@@ -36,7 +36,7 @@ class DurableFile {
   DurableFile(const DurableFile&) = delete;
   DurableFile& operator=(const DurableFile&) = delete;
 
-  // Returns a blocking job that writes `number`, for env::File::RunThenWriteAndSync. Only one job may run at a time.
+  // Returns a blocking job that writes `number`, for env::File::PrepareWriteAndSync. Only one job may run at a time.
   std::function<void()> WriteJob(std::uint64_t number) const;
   // Schedules a sync in the background. Call it after a job has run.
   void SyncSoon();

@@ -76,33 +76,53 @@ std::uint32_t PlaceSeed(const WritePlace& place) {
   return Crc32c({raw, sizeof raw});
 }
 
-// Appends a record whose body `fill` writes; length and checksum are filled in afterwards.
+constexpr std::size_t kLengthAt = 4, kChecksumAt = 8;  // In a record's header.
+constexpr std::size_t kLeftOutBytesMin = 1'024;        // A smaller payload is cheaper to copy than to share.
+
+// Appends a record whose body `fill` writes, without its checksum. `fill` returns how many bytes it has left out.
 template <class Fill>
-void AppendRecord(RecordType type, Writer* out, Fill fill) {
+std::size_t AppendUnfinishedRecord(RecordType type, Writer* out, Fill fill) {
   const std::size_t start = out->size();
   out->PutRaw(kRecordMagic);
   out->Put8(static_cast<std::uint8_t>(kFormatVersion));
   out->Put8(static_cast<std::uint8_t>(type));
   out->Put64(0);  // length, checksum
-  fill();
-  char* record = out->data() + start;
-  const std::size_t body = out->size() - start - kRecordHeaderBytes;
+  const std::size_t left_out_bytes = fill();
+  const std::size_t body = out->size() + left_out_bytes - start - kRecordHeaderBytes;
   CHECK(body < (1u << 31)) << body;
-  Store32(record + 4, static_cast<std::uint32_t>(body));
-  const std::uint32_t crc = Crc32c({record, 8});
-  Store32(record + 8, ExtendCrc32c(crc, {record + kRecordHeaderBytes, body}));
+  Store32(out->data() + start + kLengthAt, static_cast<std::uint32_t>(body));
+  return kRecordHeaderBytes + body;
+}
+
+template <class Fill>
+void AppendRecord(RecordType type, Writer* out, Fill fill) {
+  const std::size_t start = out->size();
+  AppendUnfinishedRecord(type, out, [&fill] {
+    fill();
+    return std::size_t{0};
+  });
+  StoreChecksum(out->data() + start);
 }
 
 struct OpWriter {
   Writer* out;
+  std::vector<LeftOutPayload>* left_out = nullptr;  // If it is null, all payloads are copied.
 
   void operator()(const consensus::PutEntry& put) const {
     out->Put8(static_cast<std::uint8_t>(OpCode::kPutEntry));
     out->PutId(put.entry.index);
     const std::size_t length_at = out->size();
     out->Put32(0);
-    consensus::EncodeEntry(put.entry, *out);
-    Store32(out->data() + length_at, static_cast<std::uint32_t>(out->size() - length_at - sizeof(std::uint32_t)));
+    consensus::EncodeEntryHead(put.entry, *out);
+
+    const Bytes& payload = put.entry.payload;
+    const std::size_t head_bytes = out->size() - length_at - sizeof(std::uint32_t);
+    Store32(out->data() + length_at, static_cast<std::uint32_t>(head_bytes + payload.size()));
+    if (left_out != nullptr && payload.size() >= kLeftOutBytesMin) {
+      left_out->push_back({out->size(), payload});
+    } else {
+      out->PutRaw(payload.view());
+    }
   }
   void operator()(const consensus::TruncateAfter& truncate) const {
     out->Put8(static_cast<std::uint8_t>(OpCode::kTruncateAfter));
@@ -284,15 +304,34 @@ std::optional<Record> DecodeRecord(std::string_view input, bool check) {
   return record;
 }
 
+void StoreChecksum(char* record) {
+  const std::uint32_t body_bytes = Reader({record + kLengthAt, sizeof(std::uint32_t)}).Get32();
+  const std::uint32_t header_crc = Crc32c({record, kChecksumAt});
+  Store32(record + kChecksumAt, ExtendCrc32c(header_crc, {record + kRecordHeaderBytes, body_bytes}));
+}
+
 void AppendBatch(GroupId group, Incarnation incarnation, const consensus::WriteBatch& batch, Writer* out) {
-  AppendRecord(RecordType::kBatch, out, [&] {
+  const std::size_t start = out->size();
+  AppendUnfinishedBatch(group, incarnation, batch, out, /*left_out=*/nullptr);
+  StoreChecksum(out->data() + start);
+}
+
+std::size_t AppendUnfinishedBatch(GroupId group, Incarnation incarnation, const consensus::WriteBatch& batch,
+                                  Writer* out, std::vector<LeftOutPayload>* left_out) {
+  return AppendUnfinishedRecord(RecordType::kBatch, out, [&] {
     out->PutId(group);
     out->PutId(incarnation);
     out->PutId(batch.seq);
     out->Put8(static_cast<std::uint8_t>((batch.hard_state ? kHasHardState : 0) | (batch.sync ? 0 : kNoSync)));
     if (batch.hard_state) out->PutBytes(batch.hard_state->view());
     out->PutVarint(batch.ops.size());
-    for (const consensus::LogOp& op : batch.ops) std::visit(OpWriter{out}, op);
+
+    const std::size_t earlier = left_out == nullptr ? 0 : left_out->size();
+    for (const consensus::LogOp& op : batch.ops) std::visit(OpWriter{out, left_out}, op);
+    std::size_t bytes = 0;
+    for (std::size_t i = earlier; left_out != nullptr && i < left_out->size(); ++i)
+      bytes += (*left_out)[i].bytes.size();
+    return bytes;
   });
 }
 

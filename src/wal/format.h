@@ -132,6 +132,16 @@ struct Batch {
   consensus::WriteBatch batch;
 };
 void AppendBatch(GroupId group, Incarnation incarnation, const consensus::WriteBatch& batch, Writer* out);
+// A payload that belongs at `offset` of a Writer, and was not copied there.
+struct LeftOutPayload {
+  std::size_t offset = 0;
+  Bytes bytes;
+};
+// Like AppendBatch, but leaves out the checksum, and adds large payloads to `left_out` instead of copying them. Returns
+// the size of the complete record. Once it is complete, StoreChecksum finishes it.
+std::size_t AppendUnfinishedBatch(GroupId group, Incarnation incarnation, const consensus::WriteBatch& batch,
+                                  Writer* out, std::vector<LeftOutPayload>* left_out);
+void StoreChecksum(char* record);
 // Entries share the body's memory.
 std::optional<Batch> DecodeBatch(const Bytes& body);
 

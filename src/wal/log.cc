@@ -33,10 +33,24 @@ constexpr std::uint64_t kRetryNs = 1'000'000'000;  // after the disk was full
 
 Write EmptyWrite(std::size_t reserve) {
   Write write;
-  write.buffer = Writer(std::min(reserve, kWriteReserveMax) + kWriteHeaderBytes);
-  write.buffer.PutRaw(std::string(kWriteHeaderBytes, '\0'));
+  write.buffer = RecordBuffer(std::min(reserve, kWriteReserveMax));
   return write;
 }
+
+// The bytes of a write that has its place. They do not change, so the write can be made again.
+struct PlacedWrite {
+  std::string front;  // The header, and all that goes before the members.
+  RecordBuffer members;
+
+  std::size_t size() const { return front.size() + members.size(); }
+  std::string Join() const {
+    std::string bytes;
+    bytes.reserve(size());
+    bytes += front;
+    members.AppendTo(&bytes);
+    return bytes;
+  }
+};
 
 class LogImpl final : public Log {
  public:
@@ -107,9 +121,9 @@ class LogImpl final : public Log {
   std::uint64_t StatesBytesMax() const;
   SegmentNumber OldestNeeded() const;
   void AddRewritten(Write* write);
-  std::string Assemble(Write* write);
+  std::shared_ptr<const PlacedWrite> Assemble(Write* write);
   void StartWrite(Write write);
-  void PutDown(std::string bytes, bool announces, SegmentNumber needed);
+  void PutDown(const std::shared_ptr<const PlacedWrite>& write, bool announces, SegmentNumber needed);
   void OnWritten(Status status);
   void Apply(const Write& write);
   void ApplyBatch(GroupLog& group, const consensus::WriteBatch& batch, std::uint32_t offset);
@@ -305,7 +319,7 @@ Status LogImpl::WriteNow(Write write) {
       RETURN_IF_ERROR(full ? segments_.Extend(write.size() + kWriteHeaderBytes) : prepared);
     }
   }
-  const std::string bytes = Assemble(&write);
+  const std::string bytes = Assemble(&write)->Join();
   RETURN_IF_ERROR(segments_.file().Write(write_offset_, bytes));
   RETURN_IF_ERROR(segments_.file().Sync());
   position_ = number_;
@@ -331,8 +345,8 @@ consensus::Recovered LogImpl::TakeRecovered(GroupId group) {
 // ---- Writing
 
 Write& LogImpl::Tail() {
-  if (queue_.back().buffer.size() >= std::max(options_.segment_bytes / 16, kPieceBytesMin)) {
-    queue_.push_back(EmptyWrite(queue_.back().buffer.size()));
+  if (kWriteHeaderBytes + queue_.back().buffer.size() >= std::max(options_.segment_bytes / 16, kPieceBytesMin)) {
+    queue_.push_back(EmptyWrite(queue_.back().buffer.copied_bytes()));
   }
   return queue_.back();
 }
@@ -340,8 +354,8 @@ Write& LogImpl::Tail() {
 Write LogImpl::TakeFirst() {
   Write write = std::move(queue_.front());
   queue_.pop_front();
-  state_.queued_bytes -= write.buffer.size() - kWriteHeaderBytes;
-  if (queue_.empty()) queue_.push_back(EmptyWrite(write.buffer.size()));  // the next is likely to be as large
+  state_.queued_bytes -= write.buffer.size();
+  if (queue_.empty()) queue_.push_back(EmptyWrite(write.buffer.copied_bytes()));  // the next is likely to be as large
   return write;
 }
 
@@ -354,9 +368,9 @@ void LogImpl::Submit(GroupId group, consensus::WriteBatch batch, std::function<v
       std::holds_alternative<consensus::InstallSnapshot>(batch.ops.front())) {
     consensus::WriteBatch torn = batch;
     torn.hard_state.reset();
-    AppendBatch(group, incarnation_, torn, &write.buffer);
+    write.buffer.AddBatch(group, incarnation_, torn);
   } else {
-    AppendBatch(group, incarnation_, batch, &write.buffer);
+    write.buffer.AddBatch(group, incarnation_, batch);
   }
   Life& life = LifeOf(group);
   CHECK(batch.seq > life.last_seq) << "batch " << batch.seq.value << " after " << life.last_seq.value;
@@ -395,11 +409,11 @@ bool LogImpl::Lives(GroupId group, std::uint64_t life) const {
 void LogImpl::Begin(GroupId group, Bytes spec, std::function<void()> done) {
   CHECK(!state_.closed) << "a group begins after Close";
   if (state_.failed) return;
-  Writer& buffer = Tail().buffer;
+  RecordBuffer& buffer = Tail().buffer;
   const auto offset = static_cast<std::uint32_t>(buffer.size());
   LifeOf(group).last_seq = PersistSeq();  // a batch before this has given it a state to begin with
   Begins begins{group, std::move(spec)};
-  AppendBegins(begins, &buffer);
+  AppendBegins(begins, buffer.writer());
   Enqueue({group, std::move(begins), offset, std::move(done)}, /*sync=*/true);
 }
 
@@ -407,9 +421,9 @@ void LogImpl::End(GroupId group, std::function<void()> done) {
   CHECK(!state_.closed) << "a group ends after Close";
   if (state_.failed) return;
   lives_.erase(group.value);
-  Writer& buffer = Tail().buffer;
+  RecordBuffer& buffer = Tail().buffer;
   const auto offset = static_cast<std::uint32_t>(buffer.size());
-  AppendGone(group, &buffer);
+  AppendGone(group, buffer.writer());
   Enqueue({group, Write::Gone{}, offset, std::move(done)}, /*sync=*/true);
 }
 
@@ -449,7 +463,7 @@ void LogImpl::Release(GroupId group, const consensus::SnapshotMeta& meta, LogInd
   Write& write = Tail();
   const auto offset = static_cast<std::uint32_t>(write.buffer.size());
   wal::Release release{group, incarnation_, std::move(released)};
-  AppendRelease(release, &write.buffer);
+  AppendRelease(release, write.buffer.writer());
   Enqueue({group, std::move(release), offset, nullptr}, /*sync=*/false);
 }
 
@@ -546,7 +560,7 @@ void LogImpl::AddRewritten(Write* write) {
   }
 }
 
-std::string LogImpl::Assemble(Write* write) {
+std::shared_ptr<const PlacedWrite> LogImpl::Assemble(Write* write) {
   Writer front;
   front.PutRaw(std::string(kWriteHeaderBytes, '\0'));
   if (segments_.at_start()) {
@@ -560,39 +574,33 @@ std::string LogImpl::Assemble(Write* write) {
   }
   const auto head_at = static_cast<std::uint32_t>(front.size());
   front.PutRaw(write->head.view());
-  std::string bytes;
-  const auto shift = static_cast<std::uint32_t>(front.size() - kWriteHeaderBytes);
-  if (shift == 0) {
-    bytes = std::move(write->buffer).Take();
-  } else {
-    front.PutRaw(write->buffer.view().substr(kWriteHeaderBytes));
-    bytes = std::move(front).Take();
-  }
+  const auto shift = static_cast<std::uint32_t>(front.size());
+  const auto placed = std::make_shared<PlacedWrite>(PlacedWrite{std::move(front).Take(), std::move(write->buffer)});
   write_offset_ = segments_.offset();
   for (Write::Moved& moved : write->moved) moved.offset += write_offset_ + head_at;
   for (Write::Member& member : write->members) member.offset += write_offset_ + shift;
   WriteHeader header;
-  header.body_bytes = static_cast<std::uint32_t>(bytes.size() - kWriteHeaderBytes);
+  header.body_bytes = static_cast<std::uint32_t>(placed->size() - kWriteHeaderBytes);
   header.number = number_ + 1;
   header.durable = number_;
   header.incarnation = incarnation_;
   header.oldest_segment = OldestNeeded();
   header.newest_segment = segments_.newest();
   EncodeWriteHeader(header, {options_.identity.cluster, options_.identity.self, segments_.current(), write_offset_},
-                    bytes.data());
+                    placed->front.data());
   ++number_;
-  segments_.Advance(static_cast<std::uint32_t>(bytes.size()));
-  return bytes;
+  segments_.Advance(static_cast<std::uint32_t>(placed->size()));
+  return placed;
 }
 
 void LogImpl::StartWrite(Write write) {
   in_flight_ = std::move(write);
   const SegmentNumber needed = OldestNeeded();
-  std::string bytes = Assemble(&in_flight_);
+  const std::shared_ptr<const PlacedWrite> placed = Assemble(&in_flight_);
   state_.writing = true;
   state_.mark_due = false;
-  stats_.bytes += bytes.size();
-  PutDown(std::move(bytes), segments_.next_is_ready(), needed);
+  stats_.bytes += placed->size();
+  PutDown(placed, segments_.next_is_ready(), needed);
   if (QUORATE_BUG(wal_done_before_sync)) {
     std::vector<std::function<void()>> early;
     for (Write::Member& member : in_flight_.members) early.push_back(std::exchange(member.done, nullptr));
@@ -606,10 +614,10 @@ void LogImpl::StartWrite(Write write) {
 
 // Some file systems break their word about allocated room (copy-on-write, thin volumes, quotas, NFS). Nothing of such a
 // write counts, so it is made again: the same bytes at the same place, which a sync then covers anew.
-void LogImpl::PutDown(std::string bytes, bool announces, SegmentNumber needed) {
-  auto done = Guard([this, announces, needed](Status status, std::string same) {
+void LogImpl::PutDown(const std::shared_ptr<const PlacedWrite>& write, bool announces, SegmentNumber needed) {
+  auto done = Guard([this, write, announces, needed](Status status, const std::string&) {
     if (status.code() == StatusCode::kResourceExhausted) {
-      again_ = [this, announces, needed, same = std::move(same)] { PutDown(same, announces, needed); };
+      again_ = [this, write, announces, needed] { PutDown(write, announces, needed); };
       return NoSpace(status);
     }
     if (status.ok() && announces) state_.next_is_announced = true;
@@ -617,12 +625,15 @@ void LogImpl::PutDown(std::string bytes, bool announces, SegmentNumber needed) {
     OnWritten(std::move(status));
   });
   if (QUORATE_BUG(wal_sync_skipped)) {
-    Status written = segments_.file().Write(write_offset_, bytes);
+    Status written = segments_.file().Write(write_offset_, write->Join());
     executor_.Post([done = std::move(done), written = std::move(written)]() mutable { done(written, ""); });
     return;
   }
-  segments_.file().RunThenWriteAndSync(durable_file_.WriteJob(number_ - 1), write_offset_, std::move(bytes),
-                                       std::move(done));
+  auto prepare = [write, write_durable_file = durable_file_.WriteJob(number_ - 1)] {
+    if (write_durable_file) write_durable_file();
+    return write->Join();
+  };
+  segments_.file().PrepareWriteAndSync(write_offset_, std::move(prepare), std::move(done));
 }
 
 void LogImpl::OnWritten(Status status) {

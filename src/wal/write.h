@@ -1,5 +1,5 @@
-// Write holds the records that the log puts on disk with one sync. Records are encoded when they are submitted, behind
-// space for the write's header, so the buffer is built once and handed to the disk as it is.
+// Write holds the records that the log puts on disk with one sync. Records are encoded when they are submitted, so
+// that their places are known. The log's thread puts their bytes together.
 //
 // Only log.cc uses it, on the log's executor.
 #pragma once
@@ -13,6 +13,7 @@
 #include "base/codec.h"
 #include "wal/format.h"
 #include "wal/log.h"
+#include "wal/record_buffer.h"
 
 namespace quorate::wal {
 
@@ -40,14 +41,14 @@ struct Write {
     std::uint64_t life = 0;
   };
   Writer head;  // goes before the members: entries rewritten forward
-  Writer buffer;
+  RecordBuffer buffer;
   std::vector<Moved> moved;
   std::vector<Member> members;
   std::vector<Load> loads;                       // to be answered when everything submitted before them is in the index
   std::vector<std::function<void()>> on_synced;  // The callbacks of Log::Sync.
   bool wants_sync = false;
 
-  std::size_t size() const { return head.size() + buffer.size(); }
+  std::size_t size() const { return kWriteHeaderBytes + head.size() + buffer.size(); }
 };
 
 }  // namespace quorate::wal

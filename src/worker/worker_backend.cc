@@ -36,8 +36,20 @@ void WorkerBackend::Retire(std::shared_ptr<WorkerBackend> backend, std::shared_p
   });
 }
 
+// The next envelope is likely to be as long as the last one.
+template <class Outcome>
+void WorkerBackend::EncodeAhead(coord::Command* command, std::function<void(Outcome)>* done) {
+  command->encoded_body = coord::EncodeBodyAhead(command->body, envelope_bytes_);
+  if (command->encoded_body == nullptr) return;
+  *done = [this, encoded = command->encoded_body, then = std::move(*done)](Outcome outcome) {
+    envelope_bytes_ = encoded->envelope_bytes;
+    then(std::move(outcome));
+  };
+}
+
 void WorkerBackend::Propose(const coord::RequestContext& context, coord::Command&& command,
                             std::function<void(Result<coord::CommandOutcome>)> done) {
+  EncodeAhead(&command, &done);
   proposals_.Start({context, std::move(command)}, std::move(done), [this](auto& call) {
     // Copying a put is cheaper than freeing it here, because the allocator would have to return its memory to the
     // worker.
@@ -149,6 +161,7 @@ void WorkerBackend::ProposeIfSmall(coord::RequestContext context, coord::Command
     if (*bytes > kSmallResponseBytes) return call.Reply(TooLarge<coord::CommandBody>{std::move(proposal.body), *bytes});
     group_.Propose(request_context, std::move(proposal), call.ReplyCallback());
   };
+  EncodeAhead(&command, &done);
   small_proposals_.Start({std::move(context), std::move(command)}, std::move(done), handler);
 }
 

@@ -76,6 +76,8 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   };
   using SmallReads = PendingCalls<SmallRead, SmallReadResult>;
 
+  template <class Outcome>
+  void EncodeAhead(coord::Command* command, std::function<void(Outcome)>* done);
   // These two run on the group's executor.
   void EstimateAndRead(SmallReads::Call& call);
   void ReadKeyIfSmall(SmallReads::Call& call);
@@ -86,6 +88,7 @@ class WorkerBackend final : public coord::Backend, public FastPath {
   coord::Backend& group_;                // Used on the group's executor only.
   FastPath* const fast_path_ = nullptr;  // Likewise. Set for a space, whose replica may be on another node.
   mutable MainThreadHub::View view_;
+  std::size_t envelope_bytes_ = 0;  // Of the last command that was encoded ahead.
   WorkerWatches watches_;
   SnapshotDownloads downloads_{group_, bridge_};
   // Declared last, so that they are destroyed first: a pending callback may own a watch or a download.

@@ -302,8 +302,8 @@ void AddCompact(CLI::App& app, Action* action) {
   CLI::App* command = app.add_subcommand("compact", "Discard the key history before a revision.");
   command->alias("compaction");
   command->add_option("REVISION", arguments->revision, "oldest revision to keep")->required();
-  command->add_flag("--physical", arguments->physical, 
-"wait until the quota no longer counts the history; --timeout is then 1m by default");
+  command->add_flag("--physical", arguments->physical,
+                    "wait until the quota no longer counts the history; --timeout is then 1m by default");
   AddConnectionOptions(*command, arguments.get());
   AddOutputOptions(*command, arguments.get());
   command->footer(

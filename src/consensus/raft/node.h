@@ -199,7 +199,14 @@ class Node final : public Core {
   bool OwesCommitNotice(const Progress& peer) const;
   bool OwesEarlyCommit(const Progress& peer) const;
   void FlushAppends(Leader& leader, Ready* ready);
-  void SendAppend(ReplicaId to, Progress& peer);
+  struct EncodedAppend {
+    LogIndex first;
+    LogIndex last;
+    std::uint64_t payload_bytes = 0;
+    Bytes message;
+  };
+  EncodedAppend EncodeAppend(LogIndex first) const;
+  void SendAppend(ReplicaId to, Progress& peer, std::vector<EncodedAppend>* encoded);
   WindowLimits Limits() const { return {options_.inflight_bytes_max, options_.inflight_messages_max}; }
 
   // ---- node_membership.cc

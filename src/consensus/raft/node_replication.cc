@@ -208,6 +208,7 @@ bool Node::OwesEarlyCommit(const Progress& peer) const {
 
 void Node::FlushAppends(Leader& leader, Ready* ready) {
   bool loaded_in_use = false;
+  std::vector<EncodedAppend> encoded;
   for (auto& [id, peer] : leader.peers) {
     if (peer.WantsSnapshot(log_.snapshot_last())) AskForSnapshot(id, peer, log_.snapshot_last());
     while (CanSendAppend(leader, id, peer)) {
@@ -215,7 +216,7 @@ void Node::FlushAppends(Leader& leader, Ready* ready) {
         ready->load_log = log_.StartLoad(peer.next(), kLoadMessages * options_.message_bytes_max);
         break;
       }
-      SendAppend(id, peer);
+      SendAppend(id, peer, &encoded);
     }
     if (OwesEarlyCommit(peer)) {
       Send(id, AppendRequest{log_.last(), log_.last_generation(), hard_.commit, {}});
@@ -232,17 +233,24 @@ void Node::FlushAppends(Leader& leader, Ready* ready) {
 }
 
 // The whole commit index may travel here: the follower takes it only as far as this message verifies.
-void Node::SendAppend(ReplicaId to, Progress& peer) {
+Node::EncodedAppend Node::EncodeAppend(LogIndex first) const {
   AppendRequest request;
-  request.prev_index = peer.next().Prev();
+  request.prev_index = first.Prev();
   request.prev_term = log_.GenerationAt(request.prev_index).value();
   request.commit = hard_.commit;
-  request.entries = log_.From(peer.next(), options_.message_bytes_max);
+  request.entries = log_.From(first, options_.message_bytes_max);
   std::uint64_t bytes = 0;
   for (const Entry& entry : request.entries) bytes += entry.payload.size();
-  const LogIndex end(request.prev_index.value + request.entries.size());
-  Send(to, std::move(request));
-  peer.OnAppendSent(end, bytes, hard_.commit);
+  const LogIndex last(request.prev_index.value + request.entries.size());
+  return {first, last, bytes, EncodeMessage({hard_.term, std::move(request)})};
+}
+
+// Followers that are equally far get the same message, so `encoded` keeps those of this round.
+void Node::SendAppend(ReplicaId to, Progress& peer, std::vector<EncodedAppend>* encoded) {
+  auto append = std::ranges::find(*encoded, peer.next(), &EncodedAppend::first);
+  if (append == encoded->end()) append = encoded->insert(append, EncodeAppend(peer.next()));
+  out_.outbound.push_back({to, append->message, PersistSeq()});
+  peer.OnAppendSent(append->last, append->payload_bytes, hard_.commit);
 }
 
 }  // namespace quorate::consensus::raft

@@ -160,11 +160,11 @@ void PeerConnection::SwitchTo(std::uint8_t version, std::size_t payload_max) {
   parser_.Expect(version, payload_max);
 }
 
-void PeerConnection::Send(PeerFrameKind kind, Bytes payload) {
+void PeerConnection::Send(PeerFrameKind kind, Bytes payload, std::string_view prefix) {
   if (events_ == nullptr || finish_) return;
   const std::uint8_t version = kind == PeerFrameKind::kMessage ? version_ : kPeerHandshakeVersion;
-  queued_bytes_ += kPeerFrameHeaderBytes + payload.size();
-  Queued next{EncodePeerFrameHeader(kind, version, payload.view()), std::move(payload)};
+  queued_bytes_ += kPeerFrameHeaderBytes + prefix.size() + payload.size();
+  Queued next{EncodePeerFrameHeader(kind, version, payload.view(), prefix), std::string(prefix), std::move(payload)};
   queue_.push_back(std::move(next));
   QueueFlush();
 }
@@ -254,8 +254,8 @@ void PeerConnection::TakeBatch() {
   std::vector<std::size_t> cuts;  // where in the staging string the large payloads come in
   while (!queue_.empty() && batch_bytes_ < kBatchBytes && large_.size() < kLargeMax) {
     Queued& next = queue_.front();
-    batch_bytes_ += next.header.size() + next.payload.size();
-    staging_.append(next.header.data(), next.header.size());
+    batch_bytes_ += next.header.size() + next.prefix.size() + next.payload.size();
+    staging_.append(next.header.data(), next.header.size()).append(next.prefix);
     if (next.payload.size() < (tls_ == nullptr ? kCopyBelow : kCopyBelowWithTls)) {
       staging_.append(next.payload.view());
     } else {

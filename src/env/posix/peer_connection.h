@@ -70,7 +70,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
 
   void StartReading();  // in the form of a handshake until SwitchTo
   void SwitchTo(std::uint8_t version, std::size_t payload_max);
-  void Send(PeerFrameKind kind, Bytes payload);
+  void Send(PeerFrameKind kind, Bytes payload, std::string_view prefix = {});  // See EncodePeerFrameHeader.
   // Writes a small message now, ahead of the queued ones, without help from the executor. The message is dropped if
   // the socket is full or the handshake's frames are still queued. Any thread.
   void SendOutOfBand(std::string_view message);
@@ -86,6 +86,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
  private:
   struct Queued {
     PeerFrameHeader header;
+    std::string prefix;
     Bytes payload;
   };
 

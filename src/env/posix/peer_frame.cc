@@ -10,28 +10,30 @@
 namespace quorate::env {
 namespace {
 
-constexpr std::uint32_t kMagic = 0x4650'5251;  // "QRPF" in the order of the bytes
-constexpr std::size_t kChecked = 12;           // header bytes that the checksum covers
-constexpr std::size_t kFirstReserve = 64 << 10;
+constexpr std::uint32_t kMagic = 0x4650'5251;   // "QRPF" in the order of the bytes
+constexpr std::size_t kChecked = 12;            // header bytes that the checksum covers
+constexpr std::size_t kFirstReserve = 2 << 20;  // A whole append, which would otherwise be copied as it grows.
 
-std::uint32_t Checksum(const PeerFrameHeader& header, std::string_view payload) {
-  return ExtendCrc32c(Crc32c(std::string_view(header.data(), kChecked)), payload);
+std::uint32_t Checksum(const PeerFrameHeader& header, std::string_view payload, std::string_view prefix = {}) {
+  return ExtendCrc32c(ExtendCrc32c(Crc32c(std::string_view(header.data(), kChecked)), prefix), payload);
 }
 
 }  // namespace
 
-PeerFrameHeader EncodePeerFrameHeader(PeerFrameKind kind, std::uint8_t version, std::string_view payload) {
-  CHECK(payload.size() <= UINT32_MAX) << payload.size();
+PeerFrameHeader EncodePeerFrameHeader(PeerFrameKind kind, std::uint8_t version, std::string_view payload,
+                                      std::string_view prefix) {
+  const std::size_t size = prefix.size() + payload.size();
+  CHECK(size <= UINT32_MAX) << size;
   Writer w(kPeerFrameHeaderBytes);
   w.Put32(kMagic);
   w.Put8(version);
   w.Put8(static_cast<std::uint8_t>(kind));
   w.Put8(0);
   w.Put8(0);
-  w.Put32(static_cast<std::uint32_t>(payload.size()));
+  w.Put32(static_cast<std::uint32_t>(size));
   PeerFrameHeader header{};
   std::ranges::copy(w.view(), header.begin());
-  w.Put32(Checksum(header, payload));
+  w.Put32(Checksum(header, payload, prefix));
   std::ranges::copy(w.view(), header.begin());
   return header;
 }

@@ -44,8 +44,9 @@ struct PeerFrame {
 };
 
 using PeerFrameHeader = std::array<char, kPeerFrameHeaderBytes>;
-// REQUIRES payload.size() < 4 GiB.
-PeerFrameHeader EncodePeerFrameHeader(PeerFrameKind kind, std::uint8_t version, std::string_view payload);
+// The frame carries `prefix` and then `payload`. REQUIRES that they have less than 4 GiB.
+PeerFrameHeader EncodePeerFrameHeader(PeerFrameKind kind, std::uint8_t version, std::string_view payload,
+                                      std::string_view prefix = {});
 
 class PeerFrameParser {
  public:

@@ -154,13 +154,12 @@ class PosixFile final : public File {
     return allocated && mean_write_bytes_ >= kLargeWriteBytes ? Status::Ok() : WriteZeros(size);
   }
 
-  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
-                           Written done) override {
-    constexpr std::uint64_t kAveragedWrites = 16;
-    if (!is_bulk_) mean_write_bytes_ = (mean_write_bytes_ * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
+  void PrepareWriteAndSync(std::uint64_t offset, Prepare prepare, Written done) override {
     log_thread_.Add([path = path_, file = file_, is_bulk = is_bulk_, &executor = executor_, offset,
-                     prelude = std::move(prelude), data = std::move(data), done = std::move(done)]() mutable {
-      if (prelude) prelude();
+                     &mean_bytes = mean_write_bytes_, prepare = std::move(prepare), done = std::move(done)]() mutable {
+      constexpr std::uint64_t kAveragedWrites = 16;
+      std::string data = prepare();
+      if (!is_bulk) mean_bytes = (mean_bytes * (kAveragedWrites - 1) + data.size()) / kAveragedWrites;
       Status status = WriteFully(file->fd(), path, offset, data);
       if (status.ok()) {
         const auto began = std::chrono::steady_clock::now();

@@ -155,7 +155,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
     if (const auto peer = peers_.find(id); peer != peers_.end()) peer->second.other_address = address;
   }
   void Start(TransportListener* listener);
-  void Send(ReplicaId to, Bytes frame);
+  void Send(ReplicaId to, std::string_view head, Bytes body);
   std::uint64_t QueuedBytes(ReplicaId to) const;
   void BroadcastOutOfBand(std::string_view frame);
   void Stop();
@@ -362,20 +362,21 @@ void TcpTransport::Impl::BroadcastOutOfBand(std::string_view frame) {
   for (PeerConnection* connection : linked_) connection->SendOutOfBand(frame);
 }
 
-void TcpTransport::Impl::Send(ReplicaId to, Bytes frame) {
+void TcpTransport::Impl::Send(ReplicaId to, std::string_view head, Bytes body) {
   const auto found = peers_.find(to);
   if (found == peers_.end() || found->second.link == nullptr || found->second.link->closing) return;
   Session& session = *found->second.link;
-  const bool too_large = frame.size() > options_.frame_bytes_max;
-  if (!too_large && session.connection->queued_bytes() + frame.size() <= options_.queue_bytes_max) {
+  const std::size_t size = head.size() + body.size();
+  const bool too_large = size > options_.frame_bytes_max;
+  if (!too_large && session.connection->queued_bytes() + size <= options_.queue_bytes_max) {
     TellPosition(session);
-    session.connection->Send(PeerFrameKind::kMessage, std::move(frame));
+    session.connection->Send(PeerFrameKind::kMessage, std::move(body), head);
     return;
   }
   // A gap in the middle of a link would be worse than its end. The listener hears of it later, never from here.
   ++counters_.queue_overflows;
   session.closing = true;
-  const std::string why = too_large ? "a frame of " + std::to_string(frame.size()) + " bytes is over the limit"
+  const std::string why = too_large ? "a frame of " + std::to_string(size) + " bytes is over the limit"
                                     : "its send queue is full: it does not read fast enough";
   executor_.Post(Guarded([this, to, link = session.link, why] {
     const auto again = peers_.find(to);
@@ -881,7 +882,11 @@ void TcpTransport::Start(TransportListener* listener) {
   impl_->Start(listener);
 }
 void TcpTransport::Send(ReplicaId peer, Bytes frame) {
-  impl_->Send(peer, std::move(frame));
+  impl_->Send(peer, {}, std::move(frame));
+}
+
+void TcpTransport::SendJoined(ReplicaId peer, std::string_view head, const Bytes& body) {
+  impl_->Send(peer, head, body);
 }
 
 std::uint64_t TcpTransport::QueuedBytes(ReplicaId peer) const {

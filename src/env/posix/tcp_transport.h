@@ -149,6 +149,7 @@ class TcpTransport final : public Transport {
   std::map<ReplicaId, TcpPeerState> peers() const;
   void Start(TransportListener* listener) override;
   void Send(ReplicaId peer, Bytes frame) override;
+  void SendJoined(ReplicaId peer, std::string_view head, const Bytes& body) override;
   std::uint64_t QueuedBytes(ReplicaId peer) const override;
   // Sends a small frame on every link, even while the executor is occupied. The frame may overtake others, and may be
   // lost. This is the only method that any thread may call.

@@ -32,7 +32,7 @@ class ObservedMachine final : public replica::StateMachine {
                   const store::MemoryStorage& keyspace)
       : member_(member), machine_(machine), monitor_(monitor), scheduler_(scheduler), keyspace_(keyspace) {}
 
-  void Expect(std::span<const consensus::Entry> entries) override { machine_.Expect(entries); }
+  void Expect(std::span<const consensus::Entry* const> entries) override { machine_.Expect(entries); }
   bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override {
     const bool prepared = machine_.Prepare(entry, ready);
     if (prepared) prepared_ = entry.index;

@@ -163,8 +163,9 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
   if (local != nullptr) return ReadLocally(*local, context, std::move(query), std::move(done));
 
   // A node without a replica has no files to defragment. Before this level, a peer may not know the other query.
-  const bool is_unknown_to_peers = IsOneOf<coord::RemovalQuery>(query) &&
-                                   context_.space_context.system_group.machine().feature_level() < coord::kDeadRowsLevel;
+  const bool is_unknown_to_peers =
+      IsOneOf<coord::RemovalQuery>(query) &&
+      context_.space_context.system_group.machine().feature_level() < coord::kDeadRowsLevel;
   if (IsOneOf<coord::DefragmentQuery>(query) || is_unknown_to_peers) {
     done(coord::Answer{cluster().revision, std::uint64_t{0}});
     return;

@@ -39,9 +39,9 @@ Writer PeerRouter::NewFrame(Channel channel, std::size_t body_bytes) {
   return frame;
 }
 
-void PeerRouter::Send(NodeId node, Bytes frame) {
+void PeerRouter::SendJoined(NodeId node, std::string_view head, const Bytes& body) {
   CHECK(!worker::Strand::CallerIsOffloaded());
-  transport_.Send(MemberIdOf(node), std::move(frame));
+  transport_.SendJoined(MemberIdOf(node), head, body);
   if (const Link* link = FindLink(node)) UpdateCongestion(node, *link);
 }
 

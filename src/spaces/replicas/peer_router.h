@@ -97,7 +97,8 @@ class PeerRouter final : public env::TransportListener {
 
   static Writer NewFrame(Channel channel, std::size_t body_bytes = 0);  // The caller appends the body.
   void Send(NodeId node, Writer frame) { Send(node, std::move(frame).TakeBytes()); }
-  void Send(NodeId node, Bytes frame);
+  void Send(NodeId node, const Bytes& frame) { SendJoined(node, {}, frame); }
+  void SendJoined(NodeId node, std::string_view head, const Bytes& body);
   void Tick();  // Call every host::PeerTable::kTickNs.
   // Enters this node's capacity into the table, and sends it to all peers if it has changed.
   void SetOwnCapacity(const host::NodeCapacity& capacity);

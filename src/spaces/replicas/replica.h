@@ -96,7 +96,7 @@ class Replica {
   }
   std::uint64_t backlog_bytes() const;
   std::uint64_t dead_bytes() const;  // See store::Sweeper.
-  std::uint64_t requests() const;  // RequestCount plus the number of reads.
+  std::uint64_t requests() const;    // RequestCount plus the number of reads.
   // Updates load(). Call it once a second. Returns false if no further call is needed until the replica is active
   // again.
   bool MeasureLoad();

@@ -24,18 +24,17 @@ ReplicaLinks::PeerLink* ReplicaLinks::FindPeer(coord::NodeTag node) {
   return nullptr;
 }
 
-void ReplicaLinks::SendJoined(ReplicaId peer, std::string_view head, std::string_view body) {
+void ReplicaLinks::SendJoined(ReplicaId peer, std::string_view head, const Bytes& body) {
   CHECK(strand_.IsOnCallingThread());
   constexpr std::size_t kGenerationsBytes = 8;
   const PeerLink* to = FindPeer(peer);
   if (to == nullptr || to->replica != peer || !to->link) return;
-  Writer out = PeerRouter::NewFrame(Channel::kReplicas, kGenerationsBytes + head.size() + body.size());
+  Writer out = PeerRouter::NewFrame(Channel::kReplicas, kGenerationsBytes + head.size());
   out.PutVarint(coord::GenerationOf(self_));
   out.PutVarint(coord::GenerationOf(peer));
   out.PutRaw(head);
-  out.PutRaw(body);
-  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, out = std::move(out).TakeBytes()]() mutable {
-    if (router.LinkOf(node) == link) router.Send(node, std::move(out));
+  strand_.RunOnMain([&router = router_, node = to->node, link = to->link, heads = std::move(out).Take(), body] {
+    if (router.LinkOf(node) == link) router.SendJoined(node, heads, body);
   });
 }
 

@@ -34,8 +34,8 @@ class ReplicaLinks final : public env::Transport {
       : router_(router), strand_(strand), self_(self) {}
 
   void Start(env::TransportListener* listener) override { listener_ = listener; }
-  void Send(ReplicaId peer, Bytes frame) override { SendJoined(peer, {}, frame.view()); }
-  void SendJoined(ReplicaId peer, std::string_view head, std::string_view body) override;
+  void Send(ReplicaId peer, Bytes frame) override { SendJoined(peer, {}, frame); }
+  void SendJoined(ReplicaId peer, std::string_view head, const Bytes& body) override;
   bool IsCongested(ReplicaId peer) const override { return router_.IsCongested(peer); }
 
   void AddPeer(ReplicaId replica);        // Starts to report the link to this replica to the group.

@@ -155,6 +155,10 @@ void BatchWriter::Ingest(std::vector<ActiveJob> jobs) {
   }
   for (ActiveJob& active : jobs) {
     if (status.ok()) UpdateGroupState(active);
+    if (status.ok() && active.batch.frees_history) {
+      const std::string prefix = RowPrefix(active.job.group, active.state.incarnation);
+      files_.CompactSoon(RowKey(prefix, Table::kKv, ""), RowPrefix(active.job.group, active.state.incarnation + 1));
+    }
     // Clean up a large dropped group now. Otherwise its disk space is freed only by a later compaction.
     const bool reclaims_space =
         status.ok() && active.job.kind == JobKind::kDrop && active.state.bytes >= kDedicatedFilesMinBytes;

@@ -133,8 +133,7 @@ Status RocksFiles::OpenDb(const RocksOptions& options) {
   options_.compaction_filter_factory = filter_;
   RETURN_IF_ERROR(MakeDirectories());
   // Otherwise a compaction that does not fit could start before SpaceReclaimer can hold it back.
-  options_.disable_auto_compactions =
-      options.measure_volume && IsDiskTight(options.measure_volume(), TableFileBytes());
+  options_.disable_auto_compactions = options.measure_volume && IsDiskTight(options.measure_volume(), TableFileBytes());
   const rocksdb::Status status = Try(options_);
   if (status.ok()) return {};
   if (status.IsBusy()) {
@@ -271,6 +270,11 @@ Status RocksFiles::Clean(const std::string& begin, const std::string& end) {
   IncomingFiles incoming(*this);
   incoming.EraseWhole(begin, end);
   return incoming.TakeIn();
+}
+
+void RocksFiles::CompactSoon(const std::string& begin, const std::string& end) {
+  const rocksdb::Slice from(begin), to(end);
+  db_->SuggestCompactRange(db_->DefaultColumnFamily(), &from, &to).PermitUncheckedError();
 }
 
 std::uint64_t RocksFiles::BytesBetween(const std::string& begin, const std::string& end) const {

@@ -87,8 +87,8 @@ class SpaceReclaimer {
   const std::function<VolumeSpace()> measure_volume_;
   mutable std::mutex mutex_;
   std::condition_variable_any wake_;
-  bool holds_compactions_ = false;  // Guarded by mutex_.
-  bool has_new_files_ = false;      // Guarded by mutex_.
+  bool holds_compactions_ = false;                    // Guarded by mutex_.
+  bool has_new_files_ = false;                        // Guarded by mutex_.
   std::atomic<std::size_t> unfinished_requests_ = 0;  // Of ReclaimAll.
   std::stop_source stop_;
   // The threads are declared last, so that they end first.

@@ -95,7 +95,8 @@ void MaintenanceService::Defragment(std::string_view message, const Reply& reply
   if (!ParseRequest(message, &wire, reply)) return;
 
   const auto await_end = [this, reply](std::uint64_t, Revision) {
-    PollUntilDone(wiring_, coord::DefragmentQuery(), reply, [reply] { reply.Send(etcdserverpb::DefragmentResponse()); });
+    PollUntilDone(wiring_, coord::DefragmentQuery(), reply,
+                  [reply] { reply.Send(etcdserverpb::DefragmentResponse()); });
   };
   // Operators usually defragment right after a compaction, whose records are then still being removed.
   PollUntilDone(wiring_, coord::RemovalQuery{wiring_.backend.cluster().revision}, reply, [this, reply, await_end] {
