@@ -3,14 +3,15 @@
 
     bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
 
-The parts are growth, eight, watchers, three and alone. By default all run. Cores are emulated by CPU slices
-(bench/slices.py), which do not limit the load generator. It needs `tools/install-packages newest-peers`. The exit status is 0 if
+The parts are growth, eight, ports, watchers, three and alone. By default all run. Cores are emulated by CPU slices
+(bench/slices.py), which do not limit the load generator. It needs `tools/install-packages newest-peers consul`. The exit status is 0 if
 the benchmark passed or was skipped, and 1 if a server gave a wrong response.
 """
 import argparse
 import contextlib
 import dataclasses
 import datetime
+import functools
 import json
 import pathlib
 import statistics
@@ -22,7 +23,10 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
+import consul  # noqa: E402
+import locks  # noqa: E402
 import slices  # noqa: E402
+import zookeeper  # noqa: E402
 
 REACTORS = {1: 0, 2: 1, 4: 3, 8: 6}  # Maps a number of cores to the server's default number of worker threads.
 PLOT = servers.ROOT / "docs/reference/cores.svg"
@@ -76,7 +80,7 @@ class Bench:
         return [title, "Quorate", self.etcd_name, "ratio", "target", "met"]
 
 
-def row(title: str, rates: list[float], target: int = 0) -> list[str]:
+def row(title: str, rates: list[float], target: float = 0) -> list[str]:
     ratio = rates[0] / max(rates[1], 1)
     verdict = [f"at least {target}x", "yes" if ratio >= target else "**no**"] if target else ["", ""]
     return [title, *(f"{rate:,.0f}" for rate in rates), f"{ratio:.2f}", *verdict]
@@ -108,7 +112,7 @@ def growth(bench: Bench) -> Table:
                 rates[cores] = bench.medians(clusters, f"{op} --conns 256 --keys 1000")
     if bench.writes:
         PLOT.write_text(plot(measured, ["Quorate", bench.etcd_name]))
-    targets = {("put", 8): 2, ("get", 8): 3}
+    targets = {("put", 2): 4, ("put", 8): 3.5, ("get", 8): 3}
     return [bench.head("one node, 256 connections"),
             *(row(f"{op}s/s, {cores} x 12 %, `--reactors {REACTORS[cores]}`", pair, targets.get((op, cores), 0))
               for op, rates in measured.items() for cores, pair in rates.items())]
@@ -123,6 +127,37 @@ def eight(bench: Bench) -> Table:
             for op, target in zip(("put", "get"), targets):
                 table.append(row(f"{op}s/s, {title}", bench.medians(clusters, f"{op} {shape} --keys 1000", tls=tls), target))
     return table
+
+
+def rates_on_eight(bench: Bench, clusters: list[Any], load: Callable[[Any], locks.Figure]) -> list[float]:
+    with contextlib.ExitStack() as stack:
+        for cluster in clusters:
+            stack.enter_context(slices.limited(cluster.processes[0].pid, 8, 12))
+        return [figure.rate for figure in locks.medians(bench.rounds, *(functools.partial(load, cluster) for cluster in clusters))]
+
+
+def ports(bench: Bench) -> Table:
+    """ZooKeeper's and Consul's ports. The JVM is warmed up before it is limited."""
+    table = [["one node, 8 x 12 %", "Quorate", "the original", "ratio", "target", "met"]]
+    reactors = ["--reactors", str(REACTORS[8])]
+
+    program = zookeeper.Bench(1, bench.directory, argparse.Namespace()).program("zookeeper_load")
+    ours, theirs = zookeeper.Quorate(1, bench.directory / "quorate-zookeeper"), locks.ZooKeeper(1, bench.directory / "zookeeper")
+    ours.commands[0] += reactors
+    theirs.commands[0].insert(1, "-XX:ActiveProcessorCount=8")
+    with ours, theirs:
+        locks.recipe(program, theirs, locks.JIT_SECONDS, "setData", 64, 1)
+        for title, shape in (("256 connections", (256, 1)), ("8 connections with 32 in flight", (8, 32))):
+            def set_data(cluster: Any, shape: tuple[int, int] = shape) -> locks.Figure:
+                return locks.recipe(program, cluster, bench.seconds, "setData", *shape)
+            table.append(row(f"setData/s, {title}, beside {theirs.name}", rates_on_eight(bench, [ours, theirs], set_data), 2))
+
+    commands = {"quorate": lambda cluster, i: [*consul.quorate_command(cluster, i), *reactors],
+                "consul": lambda cluster, i: ["env", "GOMAXPROCS=8", *consul.consul_command(cluster, i)]}
+    with contextlib.ExitStack() as stack:
+        clusters = [stack.enter_context(consul.Datacenter(name, 1, bench.directory / f"{name}-api", command)) for name, command in commands.items()]
+        rates = rates_on_eight(bench, clusters, lambda cluster: consul.wrk(cluster, consul.LOADS["put"][1], round(bench.seconds)))
+    return [*table, row(f"PUT/s, {consul.CONNECTIONS} connections, beside Consul 1.8.7", rates, 5)]
 
 
 def watchers(bench: Bench) -> Table:
@@ -146,7 +181,7 @@ def alone(bench: Bench) -> Table:
     return table
 
 
-PARTS = {part.__name__: part for part in (growth, eight, watchers, three, alone)}
+PARTS = {part.__name__: part for part in (growth, eight, ports, watchers, three, alone)}
 
 
 def main() -> None:

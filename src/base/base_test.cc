@@ -16,6 +16,17 @@ TEST(Crc32c, MatchesTheCheckValueOfTheStandard) {
   EXPECT_EQ(ExtendCrc32c(Crc32c("1234"), "56789"), Crc32c("123456789"));
 }
 
+TEST(Crc32c, LongInputGivesTheSameAsItsBytesOneByOne) {
+  std::string text;
+  std::uint32_t expected = 0;
+  for (std::size_t size = 1; size <= 2'500; ++size) {
+    text += static_cast<char>(size * size % 251);
+    expected = ExtendCrc32c(expected, std::string_view(text).substr(size - 1));
+    ASSERT_EQ(Crc32c(text), expected) << size;
+    ASSERT_EQ(ExtendCrc32c(Crc32c(text.substr(0, 1)), std::string_view(text).substr(1)), expected) << size;
+  }
+}
+
 TEST(BytesTest, ACopyAndASliceShareTheMemoryAndKeepItAlive) {
   for (const std::size_t size : {std::size_t{10}, 10 * Bytes::kInlineMax}) {
     Bytes slice;

@@ -89,7 +89,7 @@ struct Command {
 // other body. The envelope is not complete yet, so `envelope_bytes` is a guess. If that is wrong, EncodeCommand moves
 // the body, and corrects the number for the next guess.
 std::shared_ptr<EncodedBody> EncodeBodyAhead(const CommandBody& body, std::size_t envelope_bytes);
-std::string EncodeCommand(const Command& command);
+std::string EncodeCommand(const Command& command);  // Takes the bytes of `encoded_body`, if it still has them.
 // Values share `encoded`'s memory. UNIMPLEMENTED: of a newer build; DATA_LOSS: damaged.
 Result<Command> DecodeCommand(const Bytes& encoded);
 // Of an encoded put, without decoding the rest. Empty for all else, and for the formats 1 and 2.

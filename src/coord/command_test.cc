@@ -186,6 +186,27 @@ std::string CommandOfVersionOne() {
   return Unhex("010807060504030201feffffffffffffff03ac020402696404726f6f74050101046c6f636b120609");
 }
 
+TEST(CommandFormatTest, BodyThatWasEncodedAheadGivesTheSameBytesWhateverTheGuess) {
+  const PutRequest put = MakePut("key", std::string(10'000, 'v'), 7);
+  for (const CommandBody& body : {CommandBody(put), CommandBody(TxnRequest{{}, {put}, {}})}) {
+    const std::string expected = EncodeCommand({FullEnvelope(), body});
+    std::size_t corrected = 0;
+    for (const std::size_t guess : {0, 1'000}) {
+      const Command command{FullEnvelope(), body, EncodeBodyAhead(body, guess)};
+      EXPECT_EQ(EncodeCommand(command), expected);
+      EXPECT_EQ(EncodeCommand(command), expected) << "a retry encodes it again";
+      corrected = command.encoded_body->envelope_bytes;
+    }
+
+    const Command command{FullEnvelope(), body, EncodeBodyAhead(body, corrected)};
+    const char* const memory = command.encoded_body->bytes.data();
+    const std::string encoded = EncodeCommand(command);
+    EXPECT_EQ(encoded, expected);
+    EXPECT_EQ(static_cast<const void*>(encoded.data()), memory);
+  }
+  EXPECT_EQ(EncodeBodyAhead(MakePut("key", "small", 0), 0), nullptr);
+}
+
 TEST(CommandFormatTest, VersionOneIsStillRead) {
   const Result<Command> decoded = DecodeCommand(Text(CommandOfVersionOne()));
   ASSERT_TRUE(decoded.ok());

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <limits>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "base/check.h"
+#include "base/log.h"
 
 namespace quorate::store {
 
@@ -33,13 +35,17 @@ void Sweeper::AddDead(Revision revision, std::uint64_t bytes) {
 }
 
 void Sweeper::SweepAll() {
-  for (auto& [stripe, usage] : stripes_) usage.owed_bytes = usage.dead_bytes;
+  if (!is_defragment_pending_) RequestAll();  // Repeated calls must not keep a defragmentation from ending.
+}
+
+void Sweeper::RequestAll() {
+  for (auto& [stripe, usage] : stripes_) usage.requested_bytes = usage.dead_bytes;
   SweepDueStripes();
 }
 
 void Sweeper::Defragment() {
-  defragments_ = true;
-  SweepAll();
+  is_defragment_pending_ = true;
+  RequestAll();
 }
 
 void Sweeper::SweepDueStripes() {
@@ -62,20 +68,20 @@ std::vector<Revision> Sweeper::DueStripes() const {
     const bool is_half_dead = part.dead_bytes >= part.live_bytes;
     for (; first != end; ++first) {
       const auto& [stripe, usage] = *first;
-      if (usage.owed_bytes != 0 || (is_half_dead && usage.dead_bytes != 0)) due.push_back(stripe);
+      if (usage.requested_bytes != 0 || (is_half_dead && usage.dead_bytes != 0)) due.push_back(stripe);
     }
   }
   return due;
 }
 
-bool Sweeper::OwesBytes() const {
-  return std::ranges::any_of(stripes_, [](const auto& stripe) { return stripe.second.owed_bytes != 0; });
+bool Sweeper::HasRequestedBytes() const {
+  return std::ranges::any_of(stripes_, [](const auto& stripe) { return stripe.second.requested_bytes != 0; });
 }
 
 // Each round starts with a flush. The engine then has all lists that were counted so far, and none that was swept.
 void Sweeper::Continue() {
   std::vector<Revision> due = DueStripes();
-  if (due.empty() && !defragments_) {
+  if (due.empty() && !is_defragment_pending_) {
     is_running_ = false;
     return;
   }
@@ -86,8 +92,8 @@ void Sweeper::Continue() {
       return;
     }
 
-    if (defragments_ && !OwesBytes()) {
-      defragments_ = false;
+    if (is_defragment_pending_ && !HasRequestedBytes()) {
+      is_defragment_pending_ = false;
       buffer_.engine().ReclaimSpace();
     }
     if (due.empty()) {
@@ -104,13 +110,11 @@ void Sweeper::ReadLists(std::vector<Revision> stripes) {
                records_max = batch_records_](const EngineView& view) -> Status {
     std::size_t records = 0;
     for (const Revision stripe : stripes) {
-      const std::size_t lists_before = lists->size();
       RETURN_IF_ERROR(ScanDeadLists(ScanOf(view), stripe, stripe + (size - 1), [&](DeadList list) {
         records += list.records.size();
         lists->push_back(std::move(list));
         return records < records_max;
       }));
-      if (lists->size() == lists_before) return Status::DataLoss("a list of compacted records is missing");
       if (records >= records_max) break;
     }
     return {};
@@ -125,7 +129,14 @@ void Sweeper::ReadLists(std::vector<Revision> stripes) {
   }));
 }
 
+// The lists are checked here and not in the pool, where a read may meet a state that a snapshot has just replaced.
 void Sweeper::Sweep(std::vector<DeadList> lists) {
+  if (lists.empty()) {
+    (void)buffer_.ReportDamage(Status::DataLoss("a list of compacted records is missing"));
+    return;
+  }
+
+  const std::uint64_t dead_bytes_before = dead_bytes_;
   for (const DeadList& list : lists) {
     const auto stripe = stripes_.find(StripeOf(list.records.front().key.revision));
     if (stripe == stripes_.end() || stripe->second.dead_bytes < list.bytes) {
@@ -135,11 +146,13 @@ void Sweeper::Sweep(std::vector<DeadList> lists) {
 
     Usage& usage = stripe->second;
     usage.dead_bytes -= list.bytes;
-    usage.owed_bytes -= std::min(usage.owed_bytes, list.bytes);
+    usage.requested_bytes -= std::min(usage.requested_bytes, list.bytes);
     dead_bytes_ -= list.bytes;
     if (usage.live_bytes == 0 && usage.dead_bytes == 0) stripes_.erase(stripe);
   }
 
+  LogDebug("deleting " + std::to_string(dead_bytes_before - dead_bytes_) + " bytes of compacted records; " +
+           std::to_string(dead_bytes_) + " are left");
   buffer_.Sweep(std::move(lists));
   Continue();
 }

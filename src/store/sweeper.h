@@ -42,19 +42,20 @@ class Sweeper {
   // Sweeps all, and then makes the engine give the space back. is_defragmenting() is true until that is done.
   void Defragment();
 
-  bool is_defragmenting() const { return defragments_ || buffer_.engine().is_reclaiming_space(); }
+  bool is_defragmenting() const { return is_defragment_pending_ || buffer_.engine().is_reclaiming_space(); }
   std::uint64_t dead_bytes() const { return dead_bytes_; }
 
  private:
   struct Usage {
     std::uint64_t live_bytes = 0;
     std::uint64_t dead_bytes = 0;
-    std::uint64_t owed_bytes = 0;  // What SweepAll has yet to sweep. Later deaths cannot keep that work going.
+    std::uint64_t requested_bytes = 0;  // What SweepAll has yet to sweep. It excludes records that die later.
   };
 
   Revision StripeOf(Revision revision) const { return RoundDown(revision, buffer_.options().stripe_revisions); }
   std::vector<Revision> DueStripes() const;
-  bool OwesBytes() const;
+  bool HasRequestedBytes() const;
+  void RequestAll();
   void Continue();
   void ReadLists(std::vector<Revision> stripes);
   void Sweep(std::vector<DeadList> lists);
@@ -66,7 +67,7 @@ class Sweeper {
   const std::size_t batch_records_;
   absl::btree_map<Revision, Usage> stripes_;  // By first revision. Empty stripes are left out.
   std::uint64_t dead_bytes_ = 0;
-  bool defragments_ = false;
+  bool is_defragment_pending_ = false;
   bool is_running_ = false;
 };
 

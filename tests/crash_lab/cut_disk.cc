@@ -51,11 +51,10 @@ class CutFile final : public env::File {
     if (now.ok() && size > *now) parts_->cut.NoteSize(*parts_->tracked, size);
     return parts_->real->Preallocate(size);
   }
-  void RunThenWriteAndSync(std::function<void()> prelude, std::uint64_t offset, std::string data,
-                           Written done) override {
-    thread_.Add([parts = parts_, &executor = executor_, prelude = std::move(prelude), offset, data = std::move(data),
+  void PrepareWriteAndSync(std::uint64_t offset, Prepare prepare, Written done) override {
+    thread_.Add([parts = parts_, &executor = executor_, prepare = std::move(prepare), offset,
                  done = std::move(done)]() mutable {
-      if (prelude) prelude();
+      std::string data = prepare();
       Status status = parts->Write(offset, data);
       if (status.ok()) status = parts->Sync();
       executor.Post([done = std::move(done), status = std::move(status), data = std::move(data)]() mutable {

@@ -267,6 +267,24 @@ def a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together():
         assert json.loads(node.run("space", "describe", "eu", "--json").stdout)["settings"]["closed"] is True
 
 
+def rows_in_the_dead_lists_of_an_earlier_build_stay_dead():
+    """The key `deleted` still has its old value on disk, but its tombstone is gone. The keys k00 to k09 were overwritten."""
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "dead-lists-1.tar.xz")], check=True)
+        member = cluster.members[0].start()
+        cluster.wait_healthy()
+        expected = [word for key in range(40) for word in (f"k{key:02}", 50 * ("new" if key < 10 else "old"))]
+        assert member.metric("quorate_keyspace_dead_bytes") > 0
+
+        for _ in range(2):
+            assert cluster.etcdctl("get", "", "--prefix").stdout.split() == ["hot", "39", *expected]
+            cluster.etcdctl("defrag")
+            member.kill()
+            member.start()
+            cluster.wait_healthy()
+        assert member.metric("quorate_keyspace_dead_bytes") == 0
+
+
 def consul_writes_with_acl_conditions_are_replayed():
     """The directory has no keyspace. If this build computed a condition differently, it would skip an acknowledged write."""
     with Cluster(1, protocol="raft", start=False) as cluster:
@@ -357,7 +375,7 @@ if __name__ == "__main__":
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together,
-         both_versions_of_the_consul_snapshot_file_are_restored,
+         both_versions_of_the_consul_snapshot_file_are_restored, rows_in_the_dead_lists_of_an_earlier_build_stay_dead,
          a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),

@@ -294,7 +294,7 @@ void AddEndpoint(CLI::App& app, Action* action) {
 void AddDefrag(CLI::App& app, Action* action) {
   const auto arguments = std::make_shared<EndpointArguments>();
   arguments->timeout_seconds = kDiskWorkTimeoutSeconds;
-  AddOne(app, action, "defrag", "Free the disk space of compacted history now.", Defrag, arguments);
+  AddOne(app, action, "defrag", "Free the disk space of one space's compacted history now.", Defrag, arguments);
 }
 
 void AddCompact(CLI::App& app, Action* action) {

@@ -232,8 +232,8 @@ const std::vector<FlagSpec>& LimitFlags() {
       {"max-concurrent-streams", &Flags::max_concurrent_streams, Kind::kNumber, Group::kLimits, "NUMBER", "4096",
        "calls", "maximum number of concurrent calls on one client connection"},
       {"reactors", &Flags::reactors, Kind::kNumber, Group::kLimits, "NUMBER", "", "threads",
-       "number of worker threads for client connections and busy spaces, 0 to 64; defaults to 0 on up to two cores, "
-       "otherwise the core count minus one, at most 6"},
+       "number of worker threads for client connections and busy spaces, 0 to 64; defaults to the core count minus "
+       "one, at most 6"},
       {"home-connections", &Flags::main_thread_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
        "number of connections that the main thread serves itself when there are worker threads (--reactors); these "
        "have lower latency"},

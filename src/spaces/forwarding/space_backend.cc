@@ -30,6 +30,10 @@ const char* UnsupportedCommandError(const coord::CommandBody& body) {
 }
 
 std::uint64_t CostOf(const coord::Command& command) {
+  // EncodeCommand would use this encoding up.
+  if (const auto& ahead = command.encoded_body; ahead != nullptr && !ahead->bytes.empty())
+    return kRequestOverheadBytes + ahead->bytes.size();
+
   const auto* put = std::get_if<coord::PutRequest>(&command.body);
   return kRequestOverheadBytes +
          (put != nullptr ? put->key.size() + put->value.size() : coord::EncodeCommand(command).size());
@@ -162,12 +166,8 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
   coord::Backend* local = IsOneOf<coord::LeaseQuery, coord::StatusQuery>(query) ? nullptr : UpToDateLocalBackend();
   if (local != nullptr) return ReadLocally(*local, context, std::move(query), std::move(done));
 
-  // A node without a replica has no files to defragment. Before this level, a peer may not know the other query.
-  const bool is_unknown_to_peers =
-      IsOneOf<coord::RemovalQuery>(query) &&
-      context_.space_context.system_group.machine().feature_level() < coord::kDeadRowsLevel;
-  if (IsOneOf<coord::DefragmentQuery>(query) || is_unknown_to_peers) {
-    done(coord::Answer{cluster().revision, std::uint64_t{0}});
+  if (const std::optional<bool> is_pending = PendingWithoutForwarding(query)) {
+    done(coord::Answer{cluster().revision, std::uint64_t{*is_pending}});
     return;
   }
 
@@ -175,6 +175,17 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
   if (const auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && range->pin_owner != nullptr)
     call.body += Encode(PinIdOf(range->pin_owner));
   calls_.Add(std::move(call));
+}
+
+// Returns the answer to a query about background work that no local replica can answer, unless it is to be forwarded.
+std::optional<bool> SpaceBackend::PendingWithoutForwarding(const coord::Query& query) const {
+  if (IsOneOf<coord::DefragmentQuery>(query)) return false;  // This node has no files of the space.
+  if (!IsOneOf<coord::RemovalQuery>(query)) return std::nullopt;
+
+  // An offloaded space must not read the system group. Its own replica serves, and is about to catch up.
+  if (worker::Strand::CallerIsOffloaded()) return true;
+  const bool is_known_to_peers = context_.space_context.system_group.machine().feature_level() >= coord::kDeadRowsLevel;
+  return is_known_to_peers ? std::nullopt : std::optional(false);
 }
 
 std::uint64_t SpaceBackend::PinIdOf(const std::shared_ptr<const void>& owner) {

@@ -100,6 +100,7 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   coord::Backend* UpToDateLocalBackend() const;  // Null unless the route is local and caught up.
   void ReadLocally(coord::Backend& local, const coord::RequestContext& context, coord::Query&& query,
                    std::function<void(Result<coord::Answer>)>&& done);
+  std::optional<bool> PendingWithoutForwarding(const coord::Query& query) const;
   std::uint64_t PinIdOf(const std::shared_ptr<const void>& owner);
   void CancelEndedPins();
   void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);

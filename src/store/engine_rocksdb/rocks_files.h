@@ -40,7 +40,7 @@ class RocksFiles {
   Status TakeIn(const std::vector<std::string>& paths);
   // Removes all rows of [begin, end); nobody reads them any more.
   Status Clean(const std::string& begin, const std::string& end);
-  // Makes RocksDB merge the newer files of the range into the older ones. By itself it waits until there are many.
+  // Makes RocksDB merge the newer files of the range into the older ones. Otherwise it waits until there are many.
   void CompactSoon(const std::string& begin, const std::string& end);
   // From now on a manifest that cannot be written is waited for (retrying_file.h); `tell` as GuardedFiles::Wait says.
   void Wait(std::function<void(const Status&)> tell) {

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/log.h"
+
 namespace quorate::store {
 namespace {
 
@@ -173,7 +175,7 @@ void SpaceReclaimer::Run(const std::stop_token& stop) {
     lock.unlock();
     const auto began = std::chrono::steady_clock::now();
     RewriteFiles(stop);
-    while (!stop.stop_requested() && holds_compactions() && MoveOneFileDown()) {
+    while (!stop.stop_requested() && holds_compactions() && MoveOneFileDown().ok()) {
     }
     const std::chrono::nanoseconds duration = std::chrono::steady_clock::now() - began;
 
@@ -193,20 +195,41 @@ void SpaceReclaimer::Sleep(const std::stop_token& stop, std::chrono::nanoseconds
 void SpaceReclaimer::ReclaimAll() {
   ++unfinished_requests_;
   requests_thread_.Post([this] {
-    const std::stop_token stop = stop_.get_token();
-    if (IsDiskTight(measure_volume_(), KeyspaceBytes())) RewriteFiles(stop);
-
-    // Later files are left alone, or a busy node would never finish.
-    const rocksdb::SequenceNumber sequence = db_.GetLatestSequenceNumber();
-    while (!stop.stop_requested() && MoveOneFileDown(sequence)) {
-    }
+    MoveAllFilesDown(stop_.get_token());
     --unfinished_requests_;
   });
 }
 
+void SpaceReclaimer::MoveAllFilesDown(const std::stop_token& stop) {
+  // Later files are left alone, or a busy node would never finish.
+  const rocksdb::SequenceNumber sequence = db_.GetLatestSequenceNumber();
+
+  // A short read ends soon. After a long one, RocksDB itself rewrites the files whose deleted rows it has kept.
+  constexpr int kSnapshotPollsMax = 20;
+  for (int polls = 0; HasSnapshotBefore(sequence) && polls < kSnapshotPollsMax; ++polls)
+    Sleep(stop, kSnapshotPollInterval);
+  if (HasSnapshotBefore(sequence)) {
+    LogWarn("defrag: a backup or a snapshot still reads compacted records. Their disk space is freed when it ends");
+  } else if (IsDiskTight(measure_volume_(), KeyspaceBytes())) {
+    RewriteFiles(stop);
+  }
+
+  // The pause lets a waiting ingestion have the gate.
+  constexpr std::chrono::milliseconds kStepPause(2);
+  rocksdb::Status status;
+  for (; status.ok() && !stop.stop_requested(); Sleep(stop, kStepPause)) status = MoveOneFileDown(sequence);
+  if (!status.ok() && !status.IsNotFound()) LogWarn("defrag: a file could not be rewritten: " + status.ToString());
+}
+
+bool SpaceReclaimer::HasSnapshotBefore(rocksdb::SequenceNumber sequence) const {
+  std::uint64_t oldest = 0;  // It stays zero if there is none.
+  db_.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
+  return oldest != 0 && oldest < sequence;
+}
+
 // The file is chosen inside the gate, so that no other compaction can take it first.
-bool SpaceReclaimer::MoveOneFileDown(rocksdb::SequenceNumber sequence_max) {
-  return gate_.Run(db_, [&] { return CompactOneFileDown(sequence_max); }).ok();
+rocksdb::Status SpaceReclaimer::MoveOneFileDown(rocksdb::SequenceNumber sequence_max) {
+  return gate_.Run(db_, [&] { return CompactOneFileDown(sequence_max); });
 }
 
 // Level 0 goes first, and stops above the last level in small files, each of which then overlaps little there.

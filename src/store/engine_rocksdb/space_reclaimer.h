@@ -75,9 +75,11 @@ class SpaceReclaimer {
 
   void Run(const std::stop_token& stop);
   void Sleep(const std::stop_token& stop, std::chrono::nanoseconds duration);
-  // Takes a file that has a row with at most this sequence number. Returns false if no step fits.
-  bool MoveOneFileDown(rocksdb::SequenceNumber sequence_max = UINT64_MAX);
+  // Takes a file that has a row with at most this sequence number. Returns NotFound if no such step fits.
+  rocksdb::Status MoveOneFileDown(rocksdb::SequenceNumber sequence_max = UINT64_MAX);
   rocksdb::Status CompactOneFileDown(rocksdb::SequenceNumber sequence_max);
+  void MoveAllFilesDown(const std::stop_token& stop);
+  bool HasSnapshotBefore(rocksdb::SequenceNumber sequence) const;
   void RewriteFiles(const std::stop_token& stop);
   void Rewrite(const rocksdb::SstFileMetaData& file, int level, const rocksdb::Snapshot* snapshot);
 

@@ -198,7 +198,7 @@ int DefragmentDirectory(Invocation& call) {
   if (!std::filesystem::exists(directory + "/wal", error)) {
     return ReportError(kExitError, directory + " is not a data directory");
   }
-  std::fputs("nothing to do: the storage engine frees disk space automatically\n", stderr);
+  std::fputs("nothing was done: a running member frees its disk space, and at once after defrag\n", stderr);
   return 0;
 }
 

@@ -94,11 +94,22 @@ void MaintenanceService::Defragment(std::string_view message, const Reply& reply
   etcdserverpb::DefragmentRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
 
+  // Operators usually defragment right after a compaction, which this member may not have applied yet. Without a
+  // quorum, it frees what it can.
+  if (!wiring_.backend.cluster().leader) {
+    DefragmentAfterRemoval(reply);
+    return;
+  }
+  wiring_.backend.ReadBarrier(reply.context(), [this, reply](const quorate::Status&) {
+    if (reply.live()) DefragmentAfterRemoval(reply);
+  });
+}
+
+void MaintenanceService::DefragmentAfterRemoval(const Reply& reply) {
   const auto await_end = [this, reply](std::uint64_t, Revision) {
     PollUntilDone(wiring_, coord::DefragmentQuery(), reply,
                   [reply] { reply.Send(etcdserverpb::DefragmentResponse()); });
   };
-  // Operators usually defragment right after a compaction, whose records are then still being removed.
   PollUntilDone(wiring_, coord::RemovalQuery{wiring_.backend.cluster().revision}, reply, [this, reply, await_end] {
     ReadThen<std::uint64_t>(wiring_.backend, coord::DefragmentQuery{.starts = true}, reply, await_end);
   });

@@ -24,6 +24,8 @@ class MaintenanceService {
   void HashKv(std::string_view message, const Reply& reply);
 
  private:
+  void DefragmentAfterRemoval(const Reply& reply);
+
   const Wiring& wiring_;
 };
 

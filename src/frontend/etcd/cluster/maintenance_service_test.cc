@@ -111,7 +111,7 @@ TEST_F(MaintenanceServiceTest, AlarmsAreListedRaisedAndTakenBack) {
   Put("a", "1");
 }
 
-TEST_F(MaintenanceServiceTest, DefragmentAnswersAtOnceAndMoveLeaderWhenItIsDone) {
+TEST_F(MaintenanceServiceTest, DefragmentAndMoveLeaderAnswerWhenTheyAreDone) {
   EXPECT_TRUE(Call<etcdserverpb::DefragmentResponse>("Maintenance/Defragment", etcdserverpb::DefragmentRequest()).ok());
   etcdserverpb::MoveLeaderRequest move;
   move.set_targetid(0xB);
