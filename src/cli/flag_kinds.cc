@@ -35,7 +35,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "DESTINATION "},
     {FlagKind::kNumber,
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
-     "--spaces --accounts --rows --requests "
+     "--spaces --accounts --rows --requests --operations --warmup-operations --compact-every "
      "--to-revision --until-revision --watches --writers --attempt --places --ticket --clients --locks --keep "
      "--if-version REVISION "
      "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},

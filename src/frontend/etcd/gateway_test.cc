@@ -58,6 +58,7 @@ class GatewayTest : public FrontendTest {
                         const std::string& method = "POST") {
     OpenRequest open;
     Begin(&open, target, std::move(body), std::move(headers), method);
+    if (!open.exchange.ended) executor_.Advance(kSecond);  // A defragmentation polls for its end.
     EXPECT_TRUE(open.exchange.ended);
     if (open.handler != nullptr) open.End();
     return open.exchange.response.value_or(net::HttpResponse());

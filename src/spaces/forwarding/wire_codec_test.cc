@@ -132,7 +132,7 @@ TEST(WireCodecTest, ValuesAreAcceptedUpToTheirLimits) {
   EXPECT_FALSE(accepts(Status(), "11ffff0300"));
   EXPECT_FALSE(accepts(Status(), "1080800400"));
   EXPECT_FALSE(accepts(coord::Command(), "01ff"));
-  EXPECT_FALSE(accepts(coord::Query(), "1400"));
+  EXPECT_FALSE(accepts(coord::Query(), "1600"));
   std::string nested;
   for (std::size_t depth = 2; depth < coord::kTxnDepthMax; ++depth) nested += "010103";
   const coord::Answer txn{0, coord::TxnResponse()};

@@ -112,7 +112,14 @@ TEST_F(MaintenanceServiceTest, AlarmsAreListedRaisedAndTakenBack) {
 }
 
 TEST_F(MaintenanceServiceTest, DefragmentAndMoveLeaderAnswerWhenTheyAreDone) {
-  EXPECT_TRUE(Call<etcdserverpb::DefragmentResponse>("Maintenance/Defragment", etcdserverpb::DefragmentRequest()).ok());
+  FakeCall defragment;
+  const auto handler = frontend_.Open("/etcdserverpb.Maintenance/Defragment", defragment);
+  handler->OnMessage("");
+  EXPECT_FALSE(defragment.finished.has_value());
+  executor_.Advance(kSecond);
+  EXPECT_TRUE(defragment.finished.has_value() && defragment.finished->ok());
+  handler->OnDone();
+
   etcdserverpb::MoveLeaderRequest move;
   move.set_targetid(0xB);
   const auto moved = Call<etcdserverpb::MoveLeaderResponse>("Maintenance/MoveLeader", move).value();
