@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(quorate VERSION 0.9.0 LANGUAGES CXX)  # docs/guide/guarantees.md explains the version numbers.
 
 option(QUORATE_CLIENT_ONLY "build the C++ client library only" OFF)

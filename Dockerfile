@@ -1,12 +1,16 @@
 # Builds Quorate from this checkout, for systems other than Debian. docs/guide/install.md shows how to run the image.
-FROM debian:12 AS build
-RUN apt-get update && apt-get install -y --no-install-recommends git make
+FROM gcc:16 AS build
+RUN apt-get update && apt-get install -y --no-install-recommends pipx && pipx install --global 'cmake>=4.4,<5'
 WORKDIR /src
 COPY . .
-RUN make build PORTABLE=ON CMAKE_OPTIONS=-DQUORATE_WITH_SIM=OFF
+RUN make build CMAKE_OPTIONS=-DQUORATE_WITH_SIM=OFF
+# The program needs this image's shared libraries, apart from glibc.
+RUN mkdir /libraries && ldd build/release/quorate | awk '$2 == "=>" && $1 !~ /^lib[cm]\.so/ { print $3 }' | xargs cp -L -t /libraries
 
-FROM debian:12-slim
+FROM debian:13-slim
 COPY --from=build /src/build/release/quorate /usr/local/bin/
+COPY --from=build /libraries /usr/local/lib/
+RUN ldconfig
 RUN install -d -o 10001 -g 10001 -m 700 /var/lib/quorate
 USER 10001:10001
 VOLUME /var/lib/quorate

@@ -1,4 +1,5 @@
-# The commands of this project. `make run` and `make test` work on a fresh Debian 12 or 13 with git and make, as root.
+# The commands of this project. `make run` and `make test` work on a fresh Debian 12 or 13 with git, make, GCC 16 and CMake 4.4,
+# as root. The linters and the other suites also need Node.js 26.
 .PHONY: help build dev run install package image package-arm64 package-clients test test-ci check format bench test-sanitize test-full test-parts fuzz sim-long soak clean
 MAKEFLAGS += --no-print-directory
 

@@ -133,7 +133,8 @@ def rates_on_eight(bench: Bench, clusters: list[Any], load: Callable[[Any], lock
     with contextlib.ExitStack() as stack:
         for cluster in clusters:
             stack.enter_context(slices.limited(cluster.processes[0].pid, 8, 12))
-        return [figure.rate for figure in locks.medians(bench.rounds, *(functools.partial(load, cluster) for cluster in clusters))]
+        figures = locks.medians(bench.rounds, *(functools.partial(load, cluster) for cluster in clusters))
+    return [figure.rate for figure in figures]
 
 
 def ports(bench: Bench) -> Table:

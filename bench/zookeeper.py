@@ -75,7 +75,7 @@ class Bench(typing.NamedTuple):
 
     def program(self, name: str) -> pathlib.Path:
         if not (program := self.directory / name).exists():
-            subprocess.run(["g++", "-std=c++20", "-O2", "-o", program, servers.ROOT / f"bench/{name}.cc", "-lzookeeper_st"], check=True)
+            subprocess.run(["g++", "-std=c++23", "-O2", "-o", program, servers.ROOT / f"bench/{name}.cc", "-lzookeeper_st"], check=True)
         return program
 
 

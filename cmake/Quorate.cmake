@@ -8,7 +8,12 @@
 #                                          OPTIMIZED before DEPS if the tests take longer to run than to compile.
 # Each folder has only one test executable, because linking dominates the build time on a small machine.
 
-set(CMAKE_CXX_STANDARD 20)
+# Debian 12's only cross compiler for arm64 is g++ 12, so the code must not use the parts of C++23 that it lacks.
+if(NOT CMAKE_CROSSCOMPILING AND CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "Quorate needs GCC 16 or later, but ${CMAKE_CXX_COMPILER} is version ${CMAKE_CXX_COMPILER_VERSION}.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -38,12 +43,12 @@ target_compile_options(quorate_options INTERFACE -Wall -Wextra
                        $<$<BOOL:${QUORATE_WERROR}>:-Werror>
                        # g++ 12 falsely reports overlaps in std::string (GCC bug 105651). clang-tidy does not know -Wno-restrict.
                        -Wno-unknown-warning-option -Wno-restrict
+                       # Debian's Abseil includes <ciso646>, which libstdc++ answers with a #warning.
+                       -Wno-cpp
                        -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   # Without timestamps, a precompiled header stays valid after git has rewritten a header with the same contents.
   target_compile_options(quorate_options INTERFACE "SHELL:-Xclang -fno-pch-timestamp")
-  # std::stable_sort of libstdc++ 12 calls a deprecated function, and clang blames its callers.
-  target_compile_options(quorate_options INTERFACE -Wno-deprecated-declarations)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
   # Members of both architectures must compute the same results. By default, arm64 has an unsigned char, and rounds a * b + c only once.

@@ -50,14 +50,23 @@ def component_of(fields: dict[str, str]) -> dict[str, object]:
     return {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl, "supplier": {"name": "Debian"}}
 
 
+def runtime_component(name: str, version: str) -> dict[str, object]:
+    purl = f"pkg:generic/gcc@{version}#{urllib.parse.quote(name)}"
+    return {"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl, "supplier": {"name": "GNU"}}
+
+
 def bill_of_materials(target: TargetSystem, name: str, version: str, patterns: Iterable[str]) -> str:
     packages, names = available_packages(target), set()
-    for pattern in patterns:
+    runtimes = []
+    for pattern in sorted(patterns):
+        if "*" in pattern and not target.is_cross:  # These come with the compiler, which is not Debian's.
+            runtimes.append(runtime_component(pattern.removesuffix("-*-dev"), target.compiler_version()))
+            continue
         found = [package for package in fnmatch.filter(packages, pattern) if "*" not in pattern or re.search(r"-\d+-dev$", package)]
         if not found:
             sys.exit(f"sbom: the version of {pattern} is unknown: run tools/install-packages")
         names.update(found)
-    components = [component_of(packages[package]) for package in sorted(names)]
+    components = [component_of(packages[package]) for package in sorted(names)] + runtimes
     return json.dumps({
         "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
         "metadata": {"component": {"type": "application", "bom-ref": name, "name": name, "version": version,

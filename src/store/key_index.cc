@@ -37,7 +37,7 @@ void SortKeys(std::span<SortEntry> entries, std::size_t offset) {
     const std::string_view key = entry.history->key();
     std::array<char, sizeof entry.digit> bytes{};
     if (offset < key.size()) key.copy(bytes.data(), bytes.size(), offset);
-    entry.digit = __builtin_bswap64(std::bit_cast<std::uint64_t>(bytes));
+    entry.digit = std::byteswap(std::bit_cast<std::uint64_t>(bytes));
   }
   if (!std::ranges::is_sorted(entries, {}, &SortEntry::digit)) std::ranges::sort(entries, {}, &SortEntry::digit);
 

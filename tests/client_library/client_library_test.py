@@ -38,7 +38,7 @@ def project(name, rules, source):
     folder = WORK / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
-    (folder / "CMakeLists.txt").write_text(f"cmake_minimum_required(VERSION 3.25)\nproject({name} LANGUAGES CXX)\n{rules}")
+    (folder / "CMakeLists.txt").write_text(f"cmake_minimum_required(VERSION 4.4)\nproject({name} LANGUAGES CXX)\n{rules}")
     (folder / "main.cc").write_text(source)
     return folder
 

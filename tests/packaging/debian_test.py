@@ -62,7 +62,8 @@ def package_keeps_data_and_config_across_upgrade_and_removal(machine, old, new):
         assert machine.path(f"/usr/share/doc/quorate/{name}").exists(), name
     libraries = {one["name"]: one["version"] for one in json.loads(machine.path("/usr/share/doc/quorate/sbom.cdx.json").read_text())["components"]}
     assert libraries["libssl-dev"] == subprocess.check_output(["dpkg-query", "-Wf", "${Version}", "libssl-dev"], text=True)
-    assert libraries["libboost1.81-dev"].startswith("1.81") and "libstdc++-12-dev" in libraries
+    assert libraries["libboost1.81-dev"].startswith("1.81")
+    assert libraries["libstdc++"] == subprocess.check_output(["c++", "-dumpfullversion"], text=True).strip()
     assert machine.run("stat", "-c", "%U %a", DATA) == "quorate 700\n"
     assert machine.run("stat", "-c", "%U", f"/proc/{server()}") == "quorate\n"
     machine.run("quorate", "kv", "put", "greeting", "hello")

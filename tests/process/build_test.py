@@ -13,7 +13,7 @@ from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, run
 # A small project with Quorate's own CMake files. Its only source of the number is a header that the precompiled header includes.
 PROJECT = {
     "CMakeLists.txt": """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(sample LANGUAGES CXX)
         set(QUORATE_UNITS ON)
         list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
@@ -72,7 +72,7 @@ class Checkout:
 
 
 def a_second_checkout_is_served_from_the_cache_but_a_changed_header_never_is():
-    for compiler in filter(shutil.which, ("g++", "clang++-19")):
+    for compiler in filter(shutil.which, ("g++", "clang++-22")):
         with scratch_folder() as folder:
             first, second = (Checkout(folder / name, f"-DCMAKE_CXX_COMPILER={compiler}") for name in ("first", "second checkout"))
             assert first.number() == 1

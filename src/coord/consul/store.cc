@@ -22,8 +22,8 @@ struct SecondaryKey {
 using SecondaryKeys = std::vector<SecondaryKey>;
 
 SecondaryKeys SecondaryKeysOf(const Entry& entry) {
-  return entry.session.empty() ? SecondaryKeys()
-                               : SecondaryKeys{{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
+  if (entry.session.empty()) return {};
+  return {{By::kSession, Lower(entry.session)}, {By::kOrder, ""}};
 }
 SecondaryKeys SecondaryKeysOf(const Session& session) {
   SecondaryKeys secondary_keys{{By::kNode, Lower(session.node)}};
@@ -34,7 +34,8 @@ SecondaryKeys SecondaryKeysOf(const Session& session) {
   return secondary_keys;
 }
 SecondaryKeys SecondaryKeysOf(const Node& node) {
-  return node.id.empty() ? SecondaryKeys() : SecondaryKeys{{By::kName, Lower(node.id)}};
+  if (node.id.empty()) return {};
+  return {{By::kName, Lower(node.id)}};
 }
 SecondaryKeys SecondaryKeysOf(const Service& service) {
   return {{By::kName, Lower(service.name)}, {By::kNode, Lower(service.node)}};

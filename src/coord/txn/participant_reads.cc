@@ -67,7 +67,8 @@ IntentLocks RequiredLocksForRead(const State& state, const Identity& identity, c
   if (read_request.part.empty()) {
     // This request lists the prepared parts. With a nonzero `since`, it first waits for them to finish.
     const bool waits = read_request.since != 0 && state.access.CheckAdmin(identity).ok();
-    return waits ? IntentLocks{{IntentLock::Target::kKeys, false, {}, std::string(1, '\0')}} : IntentLocks();
+    if (!waits) return {};
+    return IntentLocks{{IntentLock::Target::kKeys, false, {}, std::string(1, '\0')}};
   }
   const Result<PreparePart> part = DecodeAndAuthorizeRead(state, identity, read_request);
   return part.ok() ? RequiredLocks(state, *part, {}, true) : IntentLocks();

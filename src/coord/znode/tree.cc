@@ -274,7 +274,8 @@ void ZnodeTree::Rollback() {
 bool ZnodeTree::HasAcls() const {
   if (acls_.size() != 1) return acls_.size() > 1;
   const std::optional<Znode> config = Find(kConfigZnode);
-  return !config || AclOf(*config)->entries() != Acl{{AclEntry::kRead, {"world", "anyone"}}};
+  if (!config) return true;
+  return AclOf(*config)->entries() != Acl{{AclEntry::kRead, {"world", "anyone"}}};
 }
 
 void ZnodeTree::CreateBuiltInZnodes() {

@@ -9,6 +9,9 @@ if(LIBPQ_FOUND AND LIBMARIADB_FOUND)
   quorate_compile_quickly(quorate-drivers cold)
   target_include_directories(quorate-drivers PRIVATE ${CMAKE_SOURCE_DIR}/include)
   target_link_libraries(quorate-drivers PRIVATE quorate_options quorate_version quorate_sql_steps PkgConfig::LIBPQ PkgConfig::LIBMARIADB)
+  if(QUORATE_PORTABLE)  # The compiler's libstdc++ is newer than Debian's.
+    target_link_options(quorate-drivers PRIVATE -static-libstdc++)
+  endif()
   set_target_properties(quorate-drivers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
   # Built on request only.

@@ -41,11 +41,11 @@ endforeach()
 add_library(quorate_client_package ${sources} ${CMAKE_CURRENT_SOURCE_DIR}/stand_ins.cc)
 add_library(Quorate::client ALIAS quorate_client_package)
 set_target_properties(quorate_client_package PROPERTIES
-  EXPORT_NAME client OUTPUT_NAME quorate-client CXX_STANDARD 20 CXX_STANDARD_REQUIRED ON
+  EXPORT_NAME client OUTPUT_NAME quorate-client CXX_STANDARD 23 CXX_STANDARD_REQUIRED ON
   VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
   POSITION_INDEPENDENT_CODE ON CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON
   UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 20)  # Headers take most of the compile time.
-target_compile_features(quorate_client_package PUBLIC cxx_std_20)
+target_compile_features(quorate_client_package PUBLIC cxx_std_20)  # The public headers need no more.
 target_compile_options(quorate_client_package PRIVATE -w)  # The including project's -Werror must not apply here.
 target_compile_definitions(quorate_client_package PRIVATE BOOST_ASIO_NO_DEPRECATED BOOST_ASIO_NO_TS_EXECUTORS)
 target_include_directories(quorate_client_package

@@ -11,7 +11,7 @@ const KINDS = {zookeeper: "znode", consul: "consul-key"};
 /** @type {Record<string, string>} */
 const LEVELS = {all: "Every write was recorded", deletions: "Only deletions were recorded", gap: "Gap: nothing was recorded"};
 
-/** The members scan their journals for a history, so it is reused. @type {{id: string, until: number, history: ReturnType<load>}} */
+/** The members scan their journals for a history, so it is reused. @type {{id: string, until: number, history: ReturnType<typeof load>}} */
 let last;
 
 /** @param {any} period */
