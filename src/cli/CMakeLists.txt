@@ -41,6 +41,7 @@ endif()
 if(QUORATE_PORTABLE)
   target_sources(quorate PRIVATE arc4random.cc)
   set(linked ${CMAKE_CURRENT_BINARY_DIR}/linked.d)
+  set(CMAKE_LINK_DEPENDS_USE_LINKER OFF)  # The linker writes only one such file, and CMake would ask for its own.
   target_link_options(quorate PRIVATE -static-libstdc++ -Wl,--dependency-file=${linked})
   add_custom_command(TARGET quorate POST_BUILD COMMAND ${PROJECT_SOURCE_DIR}/tools/check_symbols $<TARGET_FILE:quorate> 2.34 VERBATIM)
   if(NOT CMAKE_CROSSCOMPILING)  # The check asks this machine's dpkg. A cross build links the same packages.
