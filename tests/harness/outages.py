@@ -9,6 +9,7 @@ from harness.sites import SitesCluster, ZoneRelay
 from harness.spaces import b64
 
 REPORT_SECONDS = 1  # A node tells its peers about its links several times in this period. No metric shows that they know.
+RELAY_SECONDS = 0.2  # The frames that a member has sent before an outage arrive within this time. Until then, it counts as alive.
 
 
 class LinkRelay(ZoneRelay):
@@ -100,12 +101,14 @@ def kill(cluster, member):
 def freeze(_, member):
     member.process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, member.process.pid, os.WSTOPPED)
+    time.sleep(RELAY_SECONDS)
     return lambda: member.process.send_signal(signal.SIGCONT)
 
 
 def cut_off(cluster, member):
     """The connections stay open, as they do when a network drops all packets."""
     cluster.cut(member.zone)
+    time.sleep(RELAY_SECONDS)
     return cluster.cut
 
 
