@@ -93,8 +93,9 @@ def a_holder_that_is_stopped_past_its_ttl_is_fenced_out(library):
     ann.process.send_signal(signal.SIGCONT)
     assert ann.answer() == "lost"
     assert ann.error("put", name, "ann", name) == "fenced"
-    assert ann.error("release", name) == "lost"
+    # The event comes first, because a library calls no listener after the release.
     assert "lost" in (ann.event() for _ in itertools.count())
+    assert ann.error("release", name) == "lost"
     assert (library.value(name), bob("holds", name)) == ("bob", "1")
 
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Tests the settings and routes that a datacenter depends on after a switch from Consul, and the checks around it."""
+import contextlib
 import json
 import os
-import socket
+import socketserver
 import ssl
 import subprocess
 import threading
@@ -51,18 +52,28 @@ def checks_use_the_agents_certificate_if_asked():
                 wait_for_check(server, "client", name, "passing")
 
 
-def udp_and_tls_checks_follow_their_targets():
-    def echo():
-        while True:
-            answering.sendto(b"x", answering.recvfrom(10)[1])
+class AnswerDatagram(socketserver.DatagramRequestHandler):
+    def handle(self):
+        self.wfile.write(b"x")
 
-    with Quorate(flags=LOOPBACK) as servers, Agent(servers) as agent, socket.socket(type=socket.SOCK_DGRAM) as answering:
-        answering.bind(("127.0.0.1", 0))
-        threading.Thread(target=echo, daemon=True).start()
+
+@contextlib.contextmanager
+def udp_target():
+    """Answers every datagram, and yields its address."""
+    with socketserver.UDPServer(("127.0.0.1", 0), AnswerDatagram) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield f"127.0.0.1:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+def udp_and_tls_checks_follow_their_targets():
+    with Quorate(flags=LOOPBACK) as servers, Agent(servers) as agent, udp_target() as answering:
         untrusted = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         untrusted.load_cert_chain(*Ca(servers.directory, "ca").issue("service"))
         with CheckTarget(tls=untrusted) as secure, CheckTarget() as plain:
-            cases = {"answering": ({"UDP": f"127.0.0.1:{answering.getsockname()[1]}"}, "passing", "UDP"),
+            cases = {"answering": ({"UDP": answering}, "passing", "UDP"),
                      "closed": ({"UDP": f"127.0.0.1:{free_ports(1)[0]}"}, "critical", "refused"),
                      "unverified": ({"TCP": secure.address, "TCPUseTLS": True, "TLSSkipVerify": True}, "passing", "TLS"),
                      "untrusted": ({"TCP": secure.address, "TCPUseTLS": True}, "critical", "certificate"),

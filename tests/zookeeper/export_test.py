@@ -103,7 +103,7 @@ def zookeeper_cannot_start_on_a_switched_directory():
         theirs, ours = old.members[0], new.members[0]
         old.connect().ok(zk.create("/kept", b"old"))
         ours.data_dir = theirs.data_dir
-        ours.start("--listen-etcd", ours.etcd)
+        ours.start("--listen-etcd", ours.etcd, "--insecure")
         wait_for("a leader", lambda: cluster.Member.healthy(ours))
         folder = theirs.data_dir / "version-2"
         old.connect().ok(zk.set_data("/kept", b"last"))
@@ -137,7 +137,7 @@ def zookeeper_cannot_start_on_a_switched_directory():
 
         # After a second switch, the folder that the lock-out file names has the newest data.
         shutil.rmtree(member_files)
-        ours.start("--listen-etcd", ours.etcd)
+        ours.start("--listen-etcd", ours.etcd, "--insecure")
         wait_for("a leader", lambda: cluster.Member.healthy(ours))
         imported(new, [theirs.data_dir])
         wait_for("the second lock-out", folder.is_file)
