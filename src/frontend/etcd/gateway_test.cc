@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/time_units.h"
 #include "coord/errors.h"
 #include "frontend/etcd/testing/fake_exchange.h"
 #include "frontend/etcd/testing/frontend_fixture.h"

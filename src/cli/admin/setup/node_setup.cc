@@ -202,9 +202,11 @@ Status NodeSetup::CheckStoresAreUnused() const {
     ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, LocalNode::Open(store, flags, account_));
     ASSIGN_OR_RETURN(const std::string sign, FindSignOfUse(node->client()));
     if (sign.empty()) continue;
-    return Status::FailedPrecondition(store + " holds a store that has " + sign +
-                                      ", so nothing was changed. To start afresh, stop its server and move it away. To "
-                                      "keep its data, save a backup for quorate init --backup first");
+    return Status::FailedPrecondition(
+        (store + " holds a store that has ")
+            .append(sign)
+            .append(", so nothing was changed. To start afresh, stop its server and move it away. To keep its data, "
+                    "save a backup for quorate init --backup first"));
   }
   return Status::Ok();
 }
@@ -313,7 +315,7 @@ Status NodeSetup::GiveToAccount(const fs::path& tree) const {
 Status NodeSetup::Commit(const NodePlan& plan) const {
   if (has_systemd_) RETURN_IF_ERROR(ManageService("stop"));
   // A client may have written to the package's server since the first check.
-  if (const Status unused = CheckStoresAreUnused(); !unused.ok()) {
+  if (Status unused = CheckStoresAreUnused(); !unused.ok()) {
     if (has_systemd_) RETURN_IF_ERROR(ManageService("start"));
     return unused;
   }

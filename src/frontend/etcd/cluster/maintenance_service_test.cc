@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "base/time_units.h"
 #include "frontend/etcd/testing/frontend_fixture.h"
 
 namespace quorate::frontend::etcd {
