@@ -52,7 +52,7 @@ std::vector<SeededBug> PaxosBugs() {
       {"paxos_read_without_confirmation",
        "a read is served without asking whether anybody has promised a higher ballot",
        "Jepsen: etcd and Consul, 2014: stale reads from a deposed leader",
-       {"linearizability", "revision"}},
+       {"linearizability", "revision", "staleness"}},
       {"paxos_read_before_phase1_slots",
        "a new leader serves reads before the slots that phase 1 saw are chosen",
        "Raft thesis 6.4, step 1, in Paxos's terms; etcd issue 7331",
