@@ -147,6 +147,8 @@ void KeyIndex::Insert(std::unique_ptr<KeyHistory> history) {
   const bool fresh = by_key_.insert(history.get()).second;
   CHECK(fresh) << "a key of " << history->key().size() << " bytes is indexed twice";
   key_bytes_ += history->key().size();
+  // The table doubles when it is seven eighths full, and never shrinks.
+  if (size() > hash_slots_ - hash_slots_ / 8) hash_slots_ = 2 * hash_slots_ + 1;
   if (is_loading_) {
     unordered_.push_back(history.release());
   } else {
@@ -173,7 +175,7 @@ void KeyIndex::Erase(KeyHistory* history) {
 
 std::uint64_t KeyIndex::memory_bytes() const {
   return key_bytes_ + size() * (sizeof(KeyHistory) + kAllocationBytes + kOrderedBytes) +
-         by_key_.capacity() * (sizeof(KeyHistory*) + 1) + static_cast<std::uint64_t>(older_points_) * sizeof(Point);
+         hash_slots_ * (sizeof(KeyHistory*) + 1) + static_cast<std::uint64_t>(older_points_) * sizeof(Point);
 }
 
 }  // namespace quorate::store

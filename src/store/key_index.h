@@ -165,6 +165,8 @@ class KeyIndex {
   std::vector<KeyHistory*> unordered_;          // Owns the keys until EndLoad.
   bool is_loading_ = false;
   std::uint64_t key_bytes_ = 0;
+  // An estimate of by_key_'s capacity. The real one depends on the hash's seed, so it differs between equal runs.
+  std::uint64_t hash_slots_ = 0;
   std::int64_t older_points_ = 0;
 };
 
