@@ -81,7 +81,7 @@ class Bench:
 
         found = [Server("Quorate", variant(servers.QUORATE)), Server("Quorate, `--reactors 0`", variant(servers.QUORATE, "--reactors", "0"))]
         if self.previous:
-            version = subprocess.check_output([self.previous, "version"], text=True).split()[1]
+            version = subprocess.check_output([self.previous, "version"], text=True).partition("quorate version: ")[2].split()[0]
             found.append(Server(f"Quorate {version}", variant(pathlib.Path(self.previous).resolve())))
         return found
 
