@@ -219,7 +219,7 @@ Status NodeSetup::CheckIsFree(const NodePlan& plan) const {
     return Status::FailedPrecondition("a server is using " + *running + ": stop it first");
 
   std::vector<env::HostPort> ports{plan.peer()};
-  if (running == stores.end()) ports.push_back(plan.client);  // The package's server may have that port for now.
+  if (running == stores.end()) ports.push_back(plan.client);  // A running server frees that port when it stops.
   if (plan.serves_zookeeper) ports.push_back(ZooKeeperPortOf(plan));
   if (plan.serves_consul) ports.push_back(ConsulPortOf(plan));
   for (const env::HostPort& port : ports) {
