@@ -144,7 +144,9 @@ class SecureCluster:
         return node
 
     def wait_until_voter(self, node):
-        wait_for(f"{node.name} to vote", lambda: any(member["name"] == node.name and not member["learner"] for member in node.members()))
+        """Asks another node, because a node lists its own name before it has published that name."""
+        other = next(candidate for candidate in self.nodes if candidate is not node and candidate.is_running())
+        wait_for(f"{node.name} to vote", lambda: any(member["name"] == node.name and not member["learner"] for member in other.members()))
         node.wait_serving()
 
     def run(self, *arguments, check=True):
