@@ -80,6 +80,7 @@ struct Echo : GrpcService {
     Handler(std::string_view p, ServerCall& c, Echo& s) : path(p), call(c), service(s) {}
     void OnMessage(std::string_view message) override {
       ++service.messages;
+      if (path == "/t.T/Hang") service.unanswered.emplace_back(message);
       if (path == "/t.T/Echo") call.Send(std::string(message));
       if (path == "/t.T/Big") call.Send(std::string(1'000'000, 'x'));
       if (path == "/t.T/Huge") call.Send(std::string(kMoreThanSocketsHold, 'x'));
@@ -113,6 +114,7 @@ struct Echo : GrpcService {
   int messages = 0;
   int answered = 0;
   int done = 0;
+  std::vector<std::string> unanswered;
   std::set<ServerCall*> late;
 };
 
@@ -493,6 +495,20 @@ TEST_F(RawTest, AnswersThatAreNotTakenHoldUpRequests) {
     }
   }
   ExpectServing();
+}
+
+TEST_F(RawTest, HeldRequestsStartInTheOrderInWhichTheyArrivedInFull) {
+  Peer peer(server_.port());
+  peer.Preface();
+  // The headers of the first request arrive before a large response makes the connection hold its requests.
+  std::string frames = Frame(kHeaders, kEndHeaders, 1, Request("/t.T/Hang"));
+  frames += Frame(kHeaders, kEndHeaders, 3, Request("/t.T/Huge")) + Frame(kData, kEndStream, 3, Message("x"));
+  frames += Frame(kHeaders, kEndHeaders, 5, Request("/t.T/Hang"));
+  frames += Frame(kData, kEndStream, 1, Message("first")) + Frame(kData, kEndStream, 5, Message("second"));
+  peer.Write(frames + Frame(kReset, 0, 3, Number(NGHTTP2_CANCEL, 4)));
+
+  ASSERT_TRUE(server_.Eventually([&] { return echo_.unanswered.size() == 2; }));
+  EXPECT_THAT(server_.Run([&] { return echo_.unanswered; }), testing::ElementsAre("first", "second"));
 }
 
 std::string LateCalls(std::uint32_t count) {

@@ -347,7 +347,14 @@ void ServerCallImpl::Dispatch(std::string_view data) {
 
 void ServerCallImpl::OnRemoteEnd() {
   state_.remote_ended = true;
-  if (state_.finished || waiting_ != nullptr) return;
+  if (state_.finished) return;
+  if (waiting_ != nullptr) {
+    // Held requests resume in the order in which they have arrived in full.
+    std::vector<std::int32_t>& queue = session_.waiting_;
+    const auto is_other_call = [this](std::int32_t id) { return id != id_; };
+    if (!queue.empty() && is_other_call(queue.back())) std::ranges::stable_partition(queue, is_other_call);
+    return;
+  }
   if (state_.streamed) return DeliverBody();
   if (state_.plain) {
     session_.AddUnfinished(reader_.buffered(), 0);
