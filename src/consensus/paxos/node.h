@@ -233,7 +233,12 @@ class Node final : public Core {
   LogIndex NoticeLimit(const Progress& peer) const;
   bool OwesNotice(const Progress& peer) const;
   void FlushPeers(Leader& leader, Ready* ready);
-  void SendNext(ReplicaId to, Progress& peer);
+  struct EncodedSlots {
+    LogIndex first;
+    LogIndex last;
+    Bytes message;
+  };
+  void SendNext(ReplicaId to, Progress& peer, std::vector<EncodedSlots>* encoded);
   WindowLimits Limits() const { return {own_.options.inflight_bytes_max, own_.options.inflight_messages_max}; }
 
   // ---- node_membership.cc

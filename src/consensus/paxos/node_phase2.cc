@@ -251,6 +251,7 @@ bool Node::OwesNotice(const Progress& peer) const {
 
 void Node::FlushPeers(Leader& leader, Ready* ready) {
   bool loaded_in_use = false;
+  std::vector<EncodedSlots> encoded;
   for (auto& [id, peer] : leader.peers) {
     if (peer.WantsSnapshot(learner_.start())) AskForSnapshot(id, peer, learner_.start());
     while (CanSend(id, peer)) {
@@ -258,7 +259,7 @@ void Node::FlushPeers(Leader& leader, Ready* ready) {
         ready->load_log = learner_.StartLoad(peer.next(), kLoadMessages * own_.options.message_bytes_max);
         break;
       }
-      SendNext(id, peer);
+      SendNext(id, peer, &encoded);
     }
     if (OwesNotice(peer)) {
       Send(id, proposer_.ballot(), Chosen{learner_.chosen()});
@@ -270,7 +271,7 @@ void Node::FlushPeers(Leader& leader, Ready* ready) {
 }
 
 // Chosen values as such, to everybody; what is open only to the acceptors of its slot.
-void Node::SendNext(ReplicaId to, Progress& peer) {
+void Node::SendNext(ReplicaId to, Progress& peer, std::vector<EncodedSlots>* encoded) {
   const LogIndex next = peer.next();
   std::vector<Entry> entries;
   std::uint64_t bytes = 0;
@@ -288,11 +289,16 @@ void Node::SendNext(ReplicaId to, Progress& peer) {
     entries.push_back(*open);
   }
   const LogIndex last = entries.back().index;
-  if (decided) {
-    Send(to, proposer_.ballot(), Decision{learner_.chosen(), std::move(entries)});
-  } else {
-    Send(to, proposer_.ballot(), Phase2a{learner_.chosen(), std::move(entries)});
+
+  // Peers that get the same slots get the same message, so `encoded` keeps those of this round.
+  const auto has_same_slots = [&](const EncodedSlots& slots) { return slots.first == next && slots.last == last; };
+  auto slots = std::ranges::find_if(*encoded, has_same_slots);
+  if (slots == encoded->end()) {
+    Body body = decided ? Body(Decision{learner_.chosen(), std::move(entries)})
+                        : Body(Phase2a{learner_.chosen(), std::move(entries)});
+    slots = encoded->insert(slots, {next, last, EncodeMessage({own_.parameters, proposer_.ballot(), std::move(body)})});
   }
+  out_.outbound.push_back({to, slots->message, PersistSeq()});
   peer.OnSent(last, bytes, learner_.chosen());
 }
 
