@@ -72,7 +72,7 @@ RocksFiles::~RocksFiles() {
 }
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::Open(const RocksOptions& options) {
-  std::unique_ptr<RocksFiles> files(new RocksFiles(options.directory));
+  std::unique_ptr<RocksFiles> files(new RocksFiles(options));
   RETURN_IF_ERROR(files->OpenDb(options));
   RETURN_IF_ERROR(files->CheckFormat());
   files->merger_.emplace(*files->db_, files->gate_);
@@ -246,7 +246,18 @@ rocksdb::Status RocksFiles::Ingest(const std::vector<std::string>& paths) {
   return status;
 }
 
+void RocksFiles::AdjustCompactionRate(const std::vector<std::string>& ingested_paths) {
+  std::uint64_t bytes = 0;
+  for (const std::string& path : ingested_paths) {
+    std::uint64_t file_bytes = 0;
+    if (env_->GetFileSize(path, &file_bytes).ok()) bytes += file_bytes;
+  }
+  const std::uint64_t limit = compaction_rate_.OnIngested(bytes, env_->NowNanos());
+  options_.rate_limiter->SetBytesPerSecond(static_cast<std::int64_t>(limit));
+}
+
 Status RocksFiles::TakeIn(const std::vector<std::string>& paths) {
+  AdjustCompactionRate(paths);
   (void)disk_->TakeFailure();
   const auto ingest = [this, &paths] { return Ingest(paths); };
   const rocksdb::Status status = reclaimer_ ? reclaimer_->Ingest(ingest) : ingest();

@@ -16,6 +16,7 @@
 
 #include "store/engine.h"
 #include "store/engine_rocksdb/compaction_gate.h"
+#include "store/engine_rocksdb/compaction_rate.h"
 #include "store/engine_rocksdb/file_boundaries.h"
 #include "store/engine_rocksdb/group_rows.h"
 #include "store/engine_rocksdb/guarded_file_system.h"
@@ -59,7 +60,8 @@ class RocksFiles {
   bool set_back() const { return set_back_; }  // it opened only as it was before its last batches
 
  private:
-  explicit RocksFiles(std::string directory) : directory_(std::move(directory)) {}
+  explicit RocksFiles(const RocksOptions& options)
+      : directory_(options.directory), compaction_rate_(options.compaction_bytes_per_second) {}
 
   Status MakeDirectories();
   Status OpenDb(const RocksOptions& options);
@@ -70,9 +72,11 @@ class RocksFiles {
   rocksdb::Status Try(const rocksdb::Options& options);
   Status SyncDirectory();
   Status CheckFormat();
+  void AdjustCompactionRate(const std::vector<std::string>& ingested_paths);
   rocksdb::Status Ingest(const std::vector<std::string>& paths);
 
   const std::string directory_;
+  CompactionRate compaction_rate_;
   std::shared_ptr<GuardedFileSystem> disk_;
   std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options options_;
