@@ -1,6 +1,7 @@
 #include "store/compactor.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/bug.h"
@@ -13,7 +14,7 @@ namespace {
 constexpr std::uint64_t kRetryNs = 500'000'000;
 constexpr std::size_t kChunkBytesMax = 4 << 20;  // Long keys must not use up the memory that a full node has left.
 constexpr std::size_t kRowsPerWrittenRecord = 2;
-constexpr std::size_t kPrefetchRows = 32;
+constexpr std::size_t kPrefetchRows = KeyIndex::kFindBatchKeys;
 
 }  // namespace
 
@@ -156,12 +157,10 @@ void Compactor::RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from) {
   }
 }
 
-// Each look-up in a large index misses the CPU cache several times. The misses of a batch overlap.
 void Compactor::Prefetch(std::span<const Row> rows) const {
-  for (const Row& row : rows) parts_.index.ExpectFind(row.user_key);
-  for (const Row& row : rows) {
-    if (const KeyHistory* history = parts_.index.Find(row.user_key)) history->ExpectAppend();
-  }
+  std::array<std::string_view, kPrefetchRows> keys;
+  std::ranges::transform(rows, keys.begin(), [](const Row& row) { return std::string_view(row.user_key); });
+  parts_.index.FindAll(std::span(keys).first(rows.size()));
 }
 
 // Takes from the index what compaction does not keep of the row's key. Returns whether the row itself is kept.

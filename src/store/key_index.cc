@@ -5,6 +5,7 @@
 #include <bit>
 #include <cstring>
 #include <span>
+#include <tuple>
 #include <utility>
 
 #include "absl/hash/hash.h"
@@ -140,6 +141,38 @@ KeyIndex::~KeyIndex() {
 KeyHistory* KeyIndex::Find(std::string_view key) const {
   const auto found = by_key_.find(key);
   return found == by_key_.end() ? nullptr : *found;
+}
+
+bool KeyIndex::Equal::operator()(const KeyHistory* history, const PrefetchProbe& probe) const {
+  constexpr std::size_t kCacheLineBytes = 64;
+  const std::size_t bytes = sizeof(KeyHistory) + std::min(probe.wanted.key.size(), kCacheLineBytes);
+  const auto* const start = reinterpret_cast<const char*>(history);
+  __builtin_prefetch(start);
+  __builtin_prefetch(start + kCacheLineBytes);
+  __builtin_prefetch(start + bytes - 1);
+  return false;
+}
+
+std::array<KeyHistory*, KeyIndex::kFindBatchKeys> KeyIndex::FindAll(std::span<const std::string_view> keys) const {
+  CHECK(keys.size() <= kFindBatchKeys);
+  std::array<HashedKey, kFindBatchKeys> hashed;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    hashed[i] = {keys[i], Hash{}(keys[i])};
+    by_key_.prefetch(hashed[i]);
+  }
+  for (std::size_t i = 0; i < keys.size(); ++i) std::ignore = by_key_.find(PrefetchProbe{hashed[i]});
+
+  std::array<KeyHistory*, kFindBatchKeys> histories{};
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const auto found = by_key_.find(hashed[i]);
+    if (found == by_key_.end()) continue;
+    histories[i] = *found;
+    histories[i]->ExpectCount();
+  }
+  for (const KeyHistory* history : histories) {
+    if (history != nullptr) history->ExpectAppend();
+  }
+  return histories;
 }
 
 void KeyIndex::Insert(std::unique_ptr<KeyHistory> history) {

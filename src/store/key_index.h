@@ -11,8 +11,10 @@
 // at least one. Above the engine's rows only background compaction makes a difference: it takes points away first.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <type_traits>
 #include <vector>
@@ -51,6 +53,7 @@ class Points {
   const Point* begin() const { return block_ == nullptr ? nullptr : block_.get() + 1; }
   const Point* end() const { return begin() + size(); }
   std::size_t size() const { return block_ == nullptr ? 0 : static_cast<std::size_t>(block_[0].revision); }
+  void ExpectSize() const { __builtin_prefetch(block_.get(), 1); }
   void Append(const Point& point);
   void ForgetFirst(std::size_t count);
 
@@ -80,7 +83,8 @@ class KeyHistory {
   // Forgets what compaction at `at` does not keep and appends it to `dropped`. True if nothing is left; the key then is
   // to be erased.
   bool Compact(Revision at, std::vector<Point>* dropped);
-  // Append will be called soon: where it writes is seldom in the cache.
+  // Append will be called soon: the count of the older points, and where it writes, are seldom in the cache.
+  void ExpectCount() const { older_.ExpectSize(); }
   void ExpectAppend() const { __builtin_prefetch(older_.end(), 1); }
   std::size_t older_count() const { return older_.size(); }
   const Points& older() const { return older_; }
@@ -107,7 +111,10 @@ class KeyIndex {
   ~KeyIndex();
 
   KeyHistory* Find(std::string_view key) const;
-  void ExpectFind(std::string_view key) const { by_key_.prefetch(key); }
+  // Finds up to kFindBatchKeys keys, and prepares for an Append to each. In a large index, one look-up misses the CPU
+  // cache three times in a row. Taking each step for all keys lets the misses overlap.
+  static constexpr std::size_t kFindBatchKeys = 32;
+  std::array<KeyHistory*, kFindBatchKeys> FindAll(std::span<const std::string_view> keys) const;
   // REQUIRES the key to be absent, and `history` to have a point.
   void Insert(std::unique_ptr<KeyHistory> history);
   // While a timeline opens, Insert leaves the keys unordered, and ForEach does not see them. One sort at the end is
@@ -142,13 +149,24 @@ class KeyIndex {
   }
 
  private:
+  struct HashedKey {
+    std::string_view key;
+    std::size_t hash = 0;
+  };
+  // Equals no key. Looking it up only prefetches the histories that a look-up of the key would compare.
+  struct PrefetchProbe {
+    const HashedKey& wanted;
+  };
+
   static std::string_view KeyOf(std::string_view key) { return key; }
+  static std::string_view KeyOf(const HashedKey& hashed) { return hashed.key; }
   static std::string_view KeyOf(const KeyHistory* history) { return history->key(); }
   // Equality, order and hash are those of the keys, never of the pointers. The hash is seeded by the process, which no
   // one can see: nothing walks by_key_.
   struct Equal {
     using is_transparent = void;
-    bool operator()(const auto& a, const auto& b) const { return KeyOf(a) == KeyOf(b); }
+    bool operator()(const KeyHistory* history, const auto& other) const { return history->key() == KeyOf(other); }
+    bool operator()(const KeyHistory* history, const PrefetchProbe& probe) const;
   };
   struct Less {
     using is_transparent = void;
@@ -158,6 +176,8 @@ class KeyIndex {
     using is_transparent = void;
     std::size_t operator()(std::string_view key) const;
     std::size_t operator()(const KeyHistory* history) const { return (*this)(history->key()); }
+    std::size_t operator()(const HashedKey& hashed) const { return hashed.hash; }
+    std::size_t operator()(const PrefetchProbe& probe) const { return probe.wanted.hash; }
   };
 
   absl::flat_hash_set<KeyHistory*, Hash, Equal> by_key_;

@@ -1,7 +1,7 @@
 #include "store/model_keyspace.h"
 
 #include <algorithm>
-#include <array>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -12,7 +12,6 @@ namespace quorate::store {
 namespace {
 
 constexpr std::uint64_t kResponseOverheadBytes = 80;  // Per key in a response, on top of its key and value.
-constexpr std::size_t kPrefetchBatchSize = 32;
 
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
@@ -184,20 +183,10 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   transaction.events.emplace_back(EventOf(*std::move(record))).replaced = std::move(replaced);
 }
 
-// A put follows four pointers, each of which usually misses the CPU cache. Taking each step for a batch of keys lets
-// the misses overlap.
 void ModelKeyspace::PrefetchForPuts(std::span<const std::string_view> keys) const {
-  std::array<const KeyHistory*, kPrefetchBatchSize> histories{};
-  for (; !keys.empty(); keys = keys.subspan(std::min(keys.size(), histories.size()))) {
-    const auto batch = keys.first(std::min(keys.size(), histories.size()));
-    for (const std::string_view key : batch) state_.index.ExpectFind(key);
-    std::size_t count = 0;
-    for (const std::string_view key : batch) {
-      if (const KeyHistory* history = state_.index.Find(key)) histories.at(count++) = history;
-    }
-    for (const KeyHistory* history : std::span(histories).first(count)) {
-      history->ExpectAppend();
-      timeline().cache.ExpectPut(*history);
+  for (const std::span<const std::string_view> batch : keys | std::views::chunk(KeyIndex::kFindBatchKeys)) {
+    for (const KeyHistory* history : state_.index.FindAll(batch)) {
+      if (history != nullptr) timeline().cache.ExpectPut(*history);
     }
   }
 }

@@ -81,7 +81,7 @@ EncodedRecordKey::EncodedRecordKey(RecordKey key) {
   StoreOrdered64(key.sub, bytes_.data() + sizeof(std::uint64_t));
 }
 
-RecordKey DecodeRecordKey(std::string_view encoded) {
+[[gnu::flatten]] RecordKey DecodeRecordKey(std::string_view encoded) {
   CHECK(encoded.size() == kRecordKeySize) << "a record key of " << encoded.size() << " bytes";
   Reader r(encoded);
   RecordKey key;
@@ -158,7 +158,7 @@ Bytes ApartValue(const Bytes& record) {
   return r.rest().size() > kInlineValueMax ? record.SliceOf(r.rest()) : Bytes();
 }
 
-std::optional<RecordRow> DecodeRow(std::string_view encoded) {
+[[gnu::flatten]] std::optional<RecordRow> DecodeRow(std::string_view encoded) {
   Reader r(encoded);
   Header header;
   if (!GetHeader(r, &header) || header.kind > kPutApart) return std::nullopt;

@@ -19,7 +19,11 @@ Status Sweeper::Load(const EngineView& view) {
 }
 
 void Sweeper::AddLive(Revision revision, std::uint64_t bytes) {
-  stripes_.try_emplace(stripes_.end(), StripeOf(revision))->second.live_bytes += bytes;
+  // Revisions ascend, so the stripe is nearly always the last one.
+  const Revision stripe = StripeOf(revision);
+  const bool is_last = !stripes_.empty() && stripes_.rbegin()->first == stripe;
+  Usage& usage = is_last ? stripes_.rbegin()->second : stripes_[stripe];
+  usage.live_bytes += bytes;
 }
 
 void Sweeper::RemoveLive(Revision revision, std::uint64_t bytes) {

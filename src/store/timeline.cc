@@ -20,7 +20,6 @@ namespace quorate::store {
 namespace {
 
 constexpr std::size_t kProgressRecords = 8'192;
-constexpr std::size_t kOpenBatchRows = 16;
 constexpr std::size_t kLoadPartRecordsMin = 8;
 constexpr std::size_t kLoadPartsMax = 3;    // One fewer than the read pool has threads.
 constexpr std::size_t kScanRecordsMin = 8;  // For fewer neighbours, look-ups are cheaper.
@@ -135,6 +134,19 @@ Result<HistoryChunk> FinishHistory(const KeyspaceState& keyspace, HistoryChunk c
   return chunk;
 }
 
+// The rows that a start has read and not yet indexed. They are all of one model.
+struct UnindexedRows {
+  struct Row {
+    std::string key;
+    Point point;
+    NewestMeta meta;
+  };
+
+  Model model = Model::kEtcd;
+  std::size_t count = 0;
+  std::array<Row, KeyIndex::kFindBatchKeys> rows;
+};
+
 class TimelineImpl final : public Timeline {
  public:
   TimelineImpl(WriteBuffer& buffer, TimelineOptions options)
@@ -172,7 +184,8 @@ class TimelineImpl final : public Timeline {
 
  private:
   bool IsPartOfScan(const std::vector<RecordKey>& load);
-  Status LoadRecord(std::string_view table_key, std::string_view encoded);
+  Status LoadRow(std::string_view table_key, std::string_view encoded, UnindexedRows* rows);
+  Status IndexRows(UnindexedRows* rows);
   void OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan);
 
   mutable TimelineState state_;  // Reads update the cache.
@@ -183,19 +196,38 @@ class TimelineImpl final : public Timeline {
   std::uint64_t loaded_hash_ = 0;
 };
 
-Status TimelineImpl::LoadRecord(std::string_view table_key, std::string_view encoded) {
+Status TimelineImpl::LoadRow(std::string_view table_key, std::string_view encoded, UnindexedRows* rows) {
   const RecordKey key = DecodeRecordKey(table_key);
   const std::optional<RecordRow> row = DecodeRow(encoded);
-  if (!row || row->revision != key.revision) return WhyUnread(key, encoded);
+  if (!row || row->revision != key.revision || key.revision <= 0) return WhyUnread(key, encoded);
+  if (row->model != rows->model || rows->count == rows->rows.size()) RETURN_IF_ERROR(IndexRows(rows));
+
+  rows->model = row->model;
+  UnindexedRows::Row& added = rows->rows[rows->count++];
   const auto size = static_cast<std::uint32_t>(row->record_size);
-  const Point point{key.revision, row->tombstone, key.sub, size, row->apart, Crc32c(encoded)};
-  KeyspaceState& keyspace = keyspaces_[row->model]->state();
-  KeyHistory* const history = keyspace.index.Find(row->key);
-  if (point.revision <= 0 || (history != nullptr && point.key() <= history->newest().key()))
-    return WhyUnread(key, encoded);
-  keyspace.Add(history, row->key, point, {row->create, row->version, row->lease});
+  added.key = row->key;
+  added.point = {key.revision, row->tombstone, key.sub, size, row->apart, Crc32c(encoded)};
+  added.meta = {row->create, row->version, row->lease};
+
   state_.revision = key.revision;
-  loaded_hash_ += RecordHash(Table::kKv, Crc32c(table_key), point.row_crc);
+  loaded_hash_ += RecordHash(Table::kKv, Crc32c(table_key), added.point.row_crc);
+  return {};
+}
+
+Status TimelineImpl::IndexRows(UnindexedRows* rows) {
+  KeyspaceState& keyspace = keyspaces_[rows->model]->state();
+  const std::size_t count = std::exchange(rows->count, 0);
+  std::array<std::string_view, KeyIndex::kFindBatchKeys> keys;
+  for (std::size_t i = 0; i < count; ++i) keys[i] = rows->rows[i].key;
+  const auto histories = keyspace.index.FindAll(std::span(keys).first(count));
+
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& [key, point, meta] = rows->rows[i];
+    // An earlier one of these rows may have added the key.
+    KeyHistory* const history = histories[i] != nullptr ? histories[i] : keyspace.index.Find(key);
+    if (history != nullptr && point.key() <= history->newest().key()) return WhyUnread(point.key(), {});
+    keyspace.Add(history, key, point, meta);
+  }
   return {};
 }
 
@@ -207,27 +239,20 @@ Status TimelineImpl::LoadAll() {
   for (KeyIndex& index : state_.indexes) index.BeginLoad();
   const std::uint64_t expected = state_.buffer.local().records;
   std::uint64_t records = 0;
-  // Nearly every lookup in a large index misses the CPU cache. Rows are indexed in batches, so that the misses overlap.
-  std::array<std::pair<std::string, std::string>, kOpenBatchRows> batch;
-  std::size_t batched = 0;
-  const auto index_batch = [&]() -> Status {
-    for (const auto& [table_key, encoded] : std::span(batch).first(std::exchange(batched, 0))) {
-      RETURN_IF_ERROR(LoadRecord(table_key, encoded));
-      if (++records % kProgressRecords == 0 && progress_) progress_(records, expected);
-    }
-    return {};
-  };
+  UnindexedRows unindexed;
   Status read;
   DeadRowFilter rows(ScanOf(*view));
   const Status scanned = rows.Scan(Table::kKv, {}, {}, [&](std::string_view table_key, std::string_view encoded) {
-    if (const std::optional<RecordRow> row = DecodeRow(encoded)) state_.indexes[row->model].ExpectFind(row->key);
-    batch.at(batched++) = std::pair(table_key, encoded);
-    if (batched == batch.size()) read = index_batch();
-    return read.ok();
+    if (Status loaded = LoadRow(table_key, encoded, &unindexed); !loaded.ok()) {
+      read = std::move(loaded);
+      return false;
+    }
+    if (++records % kProgressRecords == 0 && progress_) progress_(records, expected);
+    return true;
   });
   RETURN_IF_ERROR(scanned);
   RETURN_IF_ERROR(read);
-  RETURN_IF_ERROR(index_batch());
+  RETURN_IF_ERROR(IndexRows(&unindexed));
   if (records != expected) {
     return Status::DataLoss("the keyspace holds " + std::to_string(records) + " records, written were " +
                             std::to_string(expected));
