@@ -26,6 +26,7 @@ namespace quorate::net {
 
 class Readiness;
 class Stream;
+class StreamOffloader;
 struct IoResult;
 
 class Flushable {
@@ -75,6 +76,7 @@ class Reactor {
   static std::uint64_t CoarseNowNs();  // the same, as of the last tick of the kernel: up to 10 ms ago, and cheap
 
   requests::RequestGate* gate = nullptr;  // If set, it admits and accounts for the requests of all listeners.
+  StreamOffloader* offloader = nullptr;   // If set, other threads can do the socket work of this reactor's streams.
 
  private:
   struct State;

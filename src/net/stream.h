@@ -34,13 +34,15 @@ class Stream {
  public:
   virtual ~Stream() = default;
   virtual IoResult Read(std::span<char> into) = 0;
+  // If it takes only a part of `from`, the next call must begin with the rest.
   virtual IoResult Write(std::string_view from) = 0;
   virtual void WaitReadable(std::shared_ptr<StreamEvents> events) = 0;
   virtual void WaitWritable(std::shared_ptr<StreamEvents> events) = 0;
   virtual void Close() = 0;
   // Tells the other end that nothing more will be written; what it says can still be read. False: only Close can.
   virtual bool EndWrites() { return false; }
-  // Returns true while the kernel holds written bytes that the other end has not acknowledged.
+  // Returns true while the kernel holds written bytes that the other end has not acknowledged. Until Close, any
+  // thread may call it.
   virtual bool HasUndeliveredBytes() const { return false; }
   virtual std::string peer() const = 0;              // "host:port"
   virtual bool is_relayed() const { return false; }  // True if another node has reported peer().

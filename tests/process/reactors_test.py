@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests members with three worker threads: connection placement, limits and settings that span all threads, and shutdown."""
+"""Tests members with worker threads: connection placement, limits and settings that span all threads, and shutdown."""
 import base64
 import concurrent.futures
 import contextlib
@@ -14,14 +14,15 @@ import subprocess
 
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.zookeeper import wire as zk
 
 FLAGS = ("--reactors", "3", "--home-connections", "1", "--bcrypt-cost", "4")
 THREAD_LABELS = ["home", "edge-1", "edge-2", "edge-3"]
 KEY = base64.b64encode(b"k").decode()
 
 
-def connection_counts(member):
-    return [member.metric(f'quorate_reactor_connections{{reactor="{name}"}}') for name in THREAD_LABELS]
+def connection_counts(member, threads=4):
+    return [member.metric(f'quorate_reactor_connections{{reactor="{name}"}}') for name in THREAD_LABELS[:threads]]
 
 
 def connect(member):
@@ -103,6 +104,48 @@ def a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one():
             finally:
                 load.kill()
                 load.wait()
+
+
+def beside_a_single_worker_the_main_thread_serves_a_third_of_the_connections():
+    with Cluster(1, flags=("--reactors", "1", "--home-connections", "1")) as cluster:
+        member = cluster.members[0]
+        wait_for("former connections to be closed", lambda: connection_counts(member, 2) == [0, 0])
+        connections = [connect(member) for _ in range(31)]
+        wait_for("the connections to be shared", lambda: connection_counts(member, 2) == [10, 21])
+        assert all("header" in call(connection, "kv/put", key=KEY) for connection in connections)
+
+
+def zookeeper_and_consul_are_served_through_sockets_on_the_workers():
+    zookeeper, consul, secure_consul = (f"127.0.0.1:{port}" for port in free_ports(3))
+    flags = ("--reactors", "2", "--home-connections", "0", "--log-level", "debug", "--listen-zookeeper", zookeeper,
+             "--listen-consul", f"http://{consul},https://{secure_consul}")
+    value = os.urandom(400_000)
+    with Cluster(1, flags=flags, start=False) as cluster:
+        member, ca, _ = start_with_tls(cluster)
+
+        def has_moved(client):
+            return f"the socket of 127.0.0.1:{client.getsockname()[1]} moves to a worker thread" in member.log_text()
+
+        # This client asks for more than the sockets hold, and reads nothing until the others have been served.
+        frozen = wait_for("a session", lambda: zk.Connection(zookeeper))
+        frozen.ok(zk.create("/large", value))
+        frozen.send(*[zk.get_data("/large")] * 40)
+        assert has_moved(frozen.socket)
+
+        context = ssl.create_default_context(cafile=ca.file)
+        for connection in (http.client.HTTPConnection(consul, timeout=PATIENCE_SECONDS),
+                           http.client.HTTPSConnection(secure_consul, timeout=PATIENCE_SECONDS, context=context)):
+            for key in range(20):
+                connection.request("PUT", f"/v1/kv/large/{key}", value, {"Expect": "100-continue"})
+                assert connection.getresponse().read().strip() == b"true"
+            assert has_moved(connection.sock)
+            connection.request("GET", "/v1/kv/large?recurse", headers={"Connection": "close"})
+            assert [base64.b64decode(entry["Value"]) for entry in json.load(connection.getresponse())] == [value] * 20
+
+        assert all(value in frozen.read_frame() for _ in range(40))
+        member.kill(signal.SIGTERM)
+        assert member.process.returncode == 0
+        assert frozen.rest() == []
 
 
 def enabling_auth_takes_effect_on_all_threads_at_once():
@@ -208,4 +251,5 @@ if __name__ == "__main__":
     run([status_metrics_and_log_cover_all_threads, enabling_auth_takes_effect_on_all_threads_at_once,
          the_connection_limit_applies_to_all_threads_together, unread_responses_are_bounded_across_all_threads,
          short_lived_connections_leak_no_calls_watchers_or_sockets, a_connection_runs_on_the_main_thread_only_while_it_is_the_only_one,
+         beside_a_single_worker_the_main_thread_serves_a_third_of_the_connections, zookeeper_and_consul_are_served_through_sockets_on_the_workers,
          tls_handshakes_run_on_workers_and_every_worker_reloads_the_certificate, sigterm_under_load_transfers_leadership_and_closes_every_connection])

@@ -110,7 +110,11 @@ void H2Transport::ArmRead() {
 
 void H2Transport::OnWritable() {
   write_armed_ = false;
-  reactor_.QueueBulk(shared_from_this());  // whose socket was full has much to say
+  if (pending_.size() < kWriteBytesAtOnce) {
+    reactor_.QueueFlush(shared_from_this());  // On an offloaded stream, every write ends here.
+  } else {
+    reactor_.QueueBulk(shared_from_this());
+  }
 }
 
 bool H2Transport::WritePending() {

@@ -45,7 +45,8 @@ void H1ServerSession::OnReadable() {
   const IoResult got = stream_->Read(buffer);
   if (got.state == IoResult::State::kClosed) {
     // Who has said all that he wants to say still gets an answer that is on its way, unless it can be cancelled.
-    if (exchange_ == nullptr || exchange_->cancellable() || websocket_ != nullptr || flags_.lingering) return Close();
+    const bool owes_answer = exchange_ != nullptr && (exchange_->ended() || !exchange_->cancellable());
+    if (!owes_answer || websocket_ != nullptr || flags_.lingering) return Close();
     flags_.heard_all = true;
     return;
   }
@@ -98,8 +99,11 @@ void H1ServerSession::Continue() {
   flags_.continued = true;
   constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
   const IoResult put = stream_->Write(kContinue);  // the socket is empty: nothing was said since the last request
-  if (put.state == IoResult::State::kClosed || put.bytes < kContinue.size()) return Close();
+  if (put.state == IoResult::State::kClosed) return Close();
   context_.metrics.bytes.sent += put.bytes;
+
+  // An offloaded stream sends the line now, but confirms it only to the next Write.
+  output_.assign(kContinue.substr(put.bytes));
 }
 
 void H1ServerSession::ReadBody(BodyCallback then) {
@@ -361,7 +365,7 @@ void H1ServerSession::Abort() {
 }
 
 void H1ServerSession::AbortIfStuck(std::uint64_t since_ns) {
-  const bool holds = output_sent_ < output_.size();
+  const bool holds = flags_.write_armed && output_sent_ < output_.size();
   if (holds && taken_at_ns_ < since_ns) {
     ++context_.metrics.stuck_closed;
     CountRefusal(Limit::kUnreadResponses, peer());

@@ -15,6 +15,7 @@
 #include "net/acceptor.h"
 #include "net/server/h1_server_session.h"
 #include "net/server/h2_server_session.h"
+#include "net/stream_offloader.h"
 #include "net/tcp_stream.h"
 #include "net/tls_stream.h"
 
@@ -25,8 +26,9 @@ constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr std::chrono::milliseconds kStuckCheck{500};
 constexpr std::uint64_t kComplaintsEveryNs = 10'000'000'000;
 constexpr std::uint64_t kHandshakeGraceNs = 1'000'000'000;  // Replaces kDrainGraceNs during a TLS handshake.
-constexpr std::size_t kCrowd = 4;   // connections at the others, from which on who accepts has enough to do for them
-constexpr int kComplaintsMax = 10;  // in that time
+constexpr std::size_t kCrowd = 4;  // connections at the others, from which on who accepts has enough to do for them
+constexpr std::size_t kOthersPerOwn = 2;  // If the listener that accepts takes a share, it takes a third.
+constexpr int kComplaintsMax = 10;        // in that time
 
 // A connection that has not said yet what it speaks.
 class NewConnection final : public StreamEvents,
@@ -74,6 +76,8 @@ class NewConnection final : public StreamEvents,
       named.server_name = std::move(name);
       stream_->entrance = std::make_shared<ConnectionOrigin>(std::move(named));
     }
+    if (context_.limits.offloads_streams && context_.reactor.offloader != nullptr)
+      stream_ = context_.reactor.offloader->Wrap(std::move(stream_));
     if (agreed == "h2" || (agreed.empty() && std::string_view(seen_).starts_with(kPreface))) {
       if (!context_.limits.http2) return Abort();
       Become(std::make_shared<H2ServerSession>(context_, std::move(stream_)));
@@ -131,6 +135,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
  public:
   Impl(Reactor& reactor, ServerLimits server_limits, GrpcService* grpc, HttpService* http)
       : limits(server_limits),
+        port_awake_max(limits.connections_awake),
         stuck_check(reactor.context()),
         context{reactor,
                 limits,
@@ -205,7 +210,17 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   // Of the listener that accepts, from any thread. Who comes to it leaves the others two short of a crowd: nobody is
   // sent to and fro.
   bool Crowded() const { return AtOthers() >= kCrowd; }
-  bool HasRoom() const { return assigned < limits.connections_kept && !Crowded(); }
+  bool HasRoom() const {
+    if (!Crowded()) return assigned < limits.connections_kept;
+    return TakesShare() && kOthersPerOwn * (assigned + 1) < AtOthers();
+  }
+  bool HasTooMany() const {
+    if (!Crowded()) return assigned > limits.connections_kept;
+    return !TakesShare() || kOthersPerOwn * assigned > AtOthers() + kOthersPerOwn;
+  }
+  // A call costs its listener's thread more than it costs the group. So a single other listener would be saturated
+  // while the thread that accepts is mostly idle.
+  bool TakesShare() const { return port->size() == 2 && limits.connections_kept > 0; }
 
   // From the listener that accepts, connections go to who has the fewest; from the others, back to it.
   Impl* Taker() const {
@@ -230,8 +245,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
       return *goal != number && *goal < port->size() && (*port)[*goal]->accepting ? goal : std::nullopt;
     }
     // Two others may have seen the same room.
-    const bool goes =
-        number == 0 ? assigned > limits.connections_kept || Crowded() : first.accepting && first.HasRoom();
+    const bool goes = number == 0 ? HasTooMany() : first.accepting && first.HasRoom();
     return goes ? std::optional(Taker()->number) : std::nullopt;
   }
 
@@ -323,6 +337,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   }
 
   ServerLimits limits;
+  const std::size_t port_awake_max;  // ServerLimits::connections_awake, before it is divided.
   // All listeners of the port; the first accepts.
   std::shared_ptr<std::vector<Impl*>> port = std::make_shared<std::vector<Impl*>>(1, this);
   std::size_t number = 0;                 // its place among them
@@ -374,11 +389,8 @@ void Listener::ShareWith(Listener& other) {
   other.impl_->port = impl_->port;
   other.impl_->context.held.ShareWith(impl_->context.held);
   other.impl_->context.unfinished.ShareWith(impl_->context.unfinished);
-  // Connections are spread evenly, so this limit can be.
-  const std::size_t takers = impl_->port->size() - 1;
-  for (std::size_t i = 1; i <= takers; ++i) {
-    (*impl_->port)[i]->limits.connections_awake = impl_->limits.connections_awake / takers;
-  }
+  // Connections are spread about evenly, so this limit can be.
+  for (Impl* const impl : *impl_->port) impl->limits.connections_awake = impl_->port_awake_max / impl_->port->size();
 }
 
 void Listener::Accept() {

@@ -61,6 +61,7 @@ struct ServerLimits {
   std::size_t http1_header_bytes = 16 * 1024;
   std::size_t http1_body_bytes = 4 * 1024 * 1024;
   bool http2 = true;  // If false, HTTP/2 connections are closed unanswered, so gRPC clients choose another server.
+  bool offloads_streams = false;     // Whether its connections may use Reactor::offloader.
   HttpFilter http_filter = nullptr;  // Null admits every request that `browsers` does.
   BrowserPolicy browsers = {};
 };
@@ -181,8 +182,9 @@ class Listener {
   Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port,
                              std::shared_ptr<env::TlsContext> tls = nullptr);
   // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest.
-  // This one keeps connections_kept while the others have few, and shakes no hands for TLS. To keep it so, those of
-  // HTTP/2 move either way when no call is open; also to where their calls prefer (ServerCall::Prefer).
+  // This one keeps connections_kept while the others have few. If there is only one other, it keeps a third of many.
+  // It shakes no hands for TLS. To keep it so, those of HTTP/2 move either way when no call is open; also to where
+  // their calls prefer (ServerCall::Prefer).
   // Before that reactor runs; no reactor of the port runs any more when the first of its listeners is destroyed. Each
   // is closed by itself.
   void ShareWith(Listener& other);

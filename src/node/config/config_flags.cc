@@ -235,8 +235,8 @@ const std::vector<FlagSpec>& LimitFlags() {
        "number of worker threads for client connections and busy spaces, 0 to 64; defaults to the core count minus "
        "one, at most 6"},
       {"home-connections", &Flags::main_thread_connections, Kind::kNumber, Group::kLimits, "NUMBER", "1", "connections",
-       "number of connections that the main thread serves itself when there are worker threads (--reactors); these "
-       "have lower latency"},
+       "number of connections that the main thread serves itself while the worker threads (--reactors) have few; these "
+       "have lower latency; 0 leaves all sockets to the workers"},
       {"snapshot-rate", &Flags::snapshot_rate, Kind::kSize, Group::kLimits, "SIZE", "0", "bytes a second",
        "bandwidth limit for snapshots sent to other members, like 50MiB; 0 = no limit"},
   };

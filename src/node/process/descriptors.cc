@@ -13,7 +13,7 @@ namespace {
 
 // Segments, snapshots, links, handshakes under way (TcpTransportOptions::handshakes_max), RocksDB's own files.
 constexpr std::uint64_t kOwn = 192;
-constexpr std::uint64_t kOfAnEdge = 6;  // two epoll sets, two rings, a timer, a wake-up
+constexpr std::uint64_t kOfAnEdge = 9;  // three epoll sets, four rings, a timer, a wake-up
 constexpr std::uint64_t kAdmin = 32;
 constexpr std::uint64_t kClientsMin = 16;
 constexpr int kKeyspaceFilesMin = 32;

@@ -86,6 +86,7 @@ class PortImpl final : public Port {
                   {.max_connections = shares.http,
                    .max_unfinished_message_bytes = frontend::consul::kJsonBytesMax,
                    .http1_body_bytes = frontend::consul::kBodyBytesMax,
+                   .offloads_streams = true,
                    .http_filter = FilterFor(context),
                    .browsers = BrowserPolicyOf(context.config)},
                   nullptr, &api_),

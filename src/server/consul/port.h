@@ -1,8 +1,8 @@
 // Port serves Consul's HTTP API and DNS interface for one group on this node, and runs the node's share of the group's
 // health checks.
 //
-// It runs on the main thread, even if there are worker threads. It may be destroyed at any time before the objects in
-// its context, which closes its client connections.
+// It runs on the main thread. Worker threads do the socket work of busy HTTP connections (net/stream_offloader.h). It
+// may be destroyed at any time before the objects in its context, which closes its client connections.
 #pragma once
 
 #include <cstddef>

@@ -262,6 +262,8 @@ void ClientEndpoints::StartFrontends() {
   probes_.emplace(*frontend_);
   fronts_.probes.Become(nullptr, *probes_, count);
   reactors_->Start(workers_, fronts_.etcd, space_endpoints_->registry(), frontend_options, requests_);
+  using enum net::StreamOffloader::Policy;
+  reactors_->OffloadStreams(reactor_, config_.main_thread_connections == 0 ? kAlways : kWhenBusy);
   deps_->spaces.backends().SetWorkers(reactors_->WorkerExecutors());
   // Such a member will never serve, so its clients must fail over instead of waiting in the listen queue.
   if (!serving_rules().serves_operators) etcd_listener_->Close();

@@ -68,6 +68,14 @@ void Reactors::MonitorStalls(std::uint64_t interval_ns, std::function<void()> on
   stalls_->Start();
 }
 
+void Reactors::OffloadStreams(net::Reactor& main_reactor, net::StreamOffloader::Policy policy) {
+  if (workers_.empty()) return;
+  std::vector<net::StreamOffloader::Worker> targets;
+  targets.reserve(workers_.size());
+  for (const auto& worker : workers_) targets.push_back(worker->OffloadTarget());
+  offloader_ = std::make_unique<net::StreamOffloader>(main_reactor, std::move(targets), policy);
+}
+
 std::uint64_t Reactors::stalled_ns() const {
   return stalls_ == nullptr ? 0 : stalls_->stalled_ns();
 }
@@ -81,6 +89,7 @@ std::vector<env::Executor*> Reactors::WorkerExecutors() const {
 void Reactors::Stop() {
   stalls_.reset();
   for (const auto& worker : workers_) worker->Stop();
+  offloader_.reset();
   workers_.clear();
 }
 

@@ -15,6 +15,7 @@
 #include "frontend/etcd/common/wiring.h"
 #include "monitor/metrics/thread_counters.h"
 #include "net/server/listener.h"
+#include "net/stream_offloader.h"
 #include "requests/request_gate.h"
 #include "worker/main_thread_hub.h"
 
@@ -36,6 +37,8 @@ class Reactors final : public ThreadCounters {
              const frontend::etcd::Options& options, requests::NodeContext& requests);
   // Calls `on_stall` on another thread in each interval in which an event loop is stalled. Call it after Start.
   void MonitorStalls(std::uint64_t interval_ns, std::function<void()> on_stall);
+  // Lets the workers do the socket work of the main thread's streams, until Stop. Call it after Start.
+  void OffloadStreams(net::Reactor& main_reactor, net::StreamOffloader::Policy policy);
   std::uint64_t stalled_ns() const override;
   std::vector<env::Executor*> WorkerExecutors() const;
   // Stops and joins the workers. Requires that the system group still exists and that no space is offloaded.
@@ -64,6 +67,7 @@ class Reactors final : public ThreadCounters {
   std::uint64_t last_sample_ns_ = 0;
   std::uint64_t saturated_seconds_ = 0;  // Consecutive seconds in which some thread was saturated.
   std::unique_ptr<StallMonitor> stalls_;
+  std::unique_ptr<net::StreamOffloader> offloader_;
 };
 
 }  // namespace quorate::server

@@ -32,7 +32,8 @@ WorkerThread::WorkerThread(std::size_t number, worker::MainThreadHub& hub, net::
       frontend_(backend_, executor_, random_, OptionsOfWorker(options, backend_, *this)),
       space_router_(frontend_, {backend_, executor_, random_, OptionsOfWorker(options, backend_, *this)}, registry,
                     &backend_.bridge(), number),
-      listener_(reactor_, port.limits(), &space_router_, this) {
+      listener_(reactor_, port.limits(), &space_router_, this),
+      socket_bridge_(hub, executor_, &socket_window_) {
   reactor_.gate = &gate_;
   port.ShareWith(listener_);
 }
@@ -48,6 +49,7 @@ std::thread::native_handle_type WorkerThread::Start(const std::string& name) {
 }
 
 void WorkerThread::Stop() {
+  socket_bridge_.to_worker().Send();
   backend_.bridge().PostToWorker([this] {
     executor_.Post([this] {  // Runs after the flush that the last responses scheduled.
       listener_.Close();
@@ -57,6 +59,16 @@ void WorkerThread::Stop() {
   });
   backend_.bridge().to_worker().Send();
   thread_.join();
+}
+
+net::StreamOffloader::Worker WorkerThread::OffloadTarget() {
+  return {.reactor = socket_reactor_,
+          .post_to_worker = [this](std::function<void()> task) { socket_bridge_.PostToWorker(std::move(task)); },
+          .post_to_main =
+              [this](std::function<void()> task, std::size_t bytes_read) {
+                socket_bytes_read_ += bytes_read;
+                socket_bridge_.PostToMain(std::move(task));
+              }};
 }
 
 void WorkerThread::CollectMetrics(std::function<void(const net::ServerMetrics&)> done) {

@@ -1,7 +1,7 @@
 // WorkerThread serves a share of the etcd port's connections on its own thread. It handles sockets, TLS, HTTP and gRPC,
 // and runs its own etcd frontend over a worker::WorkerBackend. It forwards plain HTTP requests about the node (/health,
 // /metrics, /version) and the calls of the node's services to the main thread. Busy spaces are offloaded to it
-// (spaces/offload/space_scheduler.h).
+// (spaces/offload/space_scheduler.h), and so are the sockets of the other ports (net/stream_offloader.h).
 //
 // Call the public methods on the main thread. Between Start and Stop, all other state belongs to the worker thread.
 #pragma once
@@ -17,6 +17,7 @@
 #include "frontend/etcd/common/node_backend.h"
 #include "frontend/etcd/etcd_frontend.h"
 #include "net/server/listener.h"
+#include "net/stream_offloader.h"
 #include "requests/request_gate.h"
 #include "server/routing/space_router.h"
 #include "worker/worker_backend.h"
@@ -34,6 +35,7 @@ class WorkerThread final : private net::HttpService, private frontend::etcd::Nod
   // Flushes the responses that the main thread has already produced, closes all connections, and joins the thread.
   void Stop();
   env::Executor& executor() { return executor_; }
+  net::StreamOffloader::Worker OffloadTarget();
   bool HasEventBacklog() { return backend_.HasEventBacklog(); }
   // Reads the listener's metrics on the worker thread, and calls `done` with them on the main thread.
   void CollectMetrics(std::function<void(const net::ServerMetrics&)> done);
@@ -57,6 +59,12 @@ class WorkerThread final : private net::HttpService, private frontend::etcd::Nod
   frontend::etcd::EtcdFrontend frontend_;
   SpaceRouter space_router_;
   net::Listener listener_;
+  // The offloaded sockets have their own window, so that a stalled space cannot hold back their pings.
+  net::Reactor socket_reactor_{executor_.context(), net::Reactor::SystemCalls::kShared};
+  std::uint64_t socket_bytes_read_ = 0;
+  worker::SendWindow socket_window_{
+      executor_, {[this] { return socket_bytes_read_; }, [this](bool paused) { socket_reactor_.HoldReading(paused); }}};
+  worker::ThreadBridge socket_bridge_;
   std::thread thread_;
 };
 

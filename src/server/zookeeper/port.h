@@ -1,7 +1,7 @@
 // Port serves the ZooKeeper protocol for one group on this node. It owns the listening sockets, the protocol service
 // and the admin endpoints, and connects the service to the rest of the server.
 //
-// It runs on the main thread, even if there are worker threads.
+// It runs on the main thread. Worker threads do the socket work of busy connections (net/stream_offloader.h).
 #pragma once
 
 #include <cstddef>

@@ -5,6 +5,7 @@
 
 #include "coord/auth/certificate_scope.h"
 #include "env/posix/certificate_names.h"
+#include "net/stream_offloader.h"
 #include "server/zookeeper/x509_subject.h"
 
 namespace quorate::server::zookeeper {
@@ -28,6 +29,8 @@ class RewoundStream final : public net::Stream {
   void WaitReadable(std::shared_ptr<net::StreamEvents> events) override { inner_->WaitReadable(std::move(events)); }
   void WaitWritable(std::shared_ptr<net::StreamEvents> events) override { inner_->WaitWritable(std::move(events)); }
   void Close() override { inner_->Close(); }
+  bool Detach() override { return first_byte_read_ && inner_->Detach(); }
+  void Attach(net::Reactor& reactor) override { inner_->Attach(reactor); }
   bool EndWrites() override { return inner_->EndWrites(); }
   bool HasUndeliveredBytes() const override { return inner_->HasUndeliveredBytes(); }
   std::string peer() const override { return inner_->peer(); }
@@ -48,6 +51,14 @@ void Socket::RequireTls(env::TlsContext& context) {
   auto tls = net::TlsStream::Accept(reactor_, std::move(stream_), context);
   unidentified_tls_ = tls.get();
   stream_ = std::move(tls);
+}
+
+void Socket::OnFirstBytes() {
+  if (unidentified_tls_ != nullptr) IdentifyByCertificate();
+
+  // A closed connection may already be in closing_, under the address of its present stream.
+  const bool is_open = connection_ != nullptr && !connection_->closed();
+  if (is_open && reactor_.offloader != nullptr) stream_ = reactor_.offloader->Wrap(std::move(stream_));
 }
 
 void Socket::IdentifyByCertificate() {
@@ -99,7 +110,7 @@ void Socket::OnReadable() {
     RequireTls(*tls);
     return ReadIfWanted();
   }
-  if (unidentified_tls_ != nullptr && result.bytes > 0) IdentifyByCertificate();
+  if (result.bytes > 0 && !std::exchange(input_began_, true)) OnFirstBytes();
   connection->Receive({buffer.data(), result.bytes});
   ReadIfWanted();
 }

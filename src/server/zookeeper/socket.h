@@ -42,6 +42,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   void OnSent(const net::IoResult& result, std::string_view bytes) override;
   void Wake();
   void ReadIfWanted();
+  void OnFirstBytes();
   void IdentifyByCertificate();
 
   net::Reactor& reactor_;
@@ -52,6 +53,7 @@ class Socket final : public net::StreamEvents, public net::Flushable, public std
   std::shared_ptr<frontend::zookeeper::Connection> connection_;  // Owns this socket in turn. Null once dropped.
   bool requires_default_ = false;
   bool awaits_readable_ = false, awaits_writable_ = false;
+  bool input_began_ = false;
   bool input_ended_ = false;
 };
 
