@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Measures how Quorate and etcd scale with the number of cores, and writes that section of docs/dev/measurements.md and its plot.
 
-    bench/cores.py [PART...] [--seconds S] [--rounds N] [--no-write]
+    bench/cores.py [PART...] [--seconds S] [--rounds N] [--previous PROGRAM] [--no-write]
 
 The parts are growth, eight, ports, watchers, three and alone. By default all run. Cores are emulated by CPU slices
 (bench/slices.py), which do not limit the load generator. It needs `tools/install-packages newest-peers consul`. The exit status is 0 if
-the benchmark passed or was skipped, and 1 if a server gave a wrong response.
+the benchmark passed or was skipped, and 1 if a server gave a wrong response. --previous adds an earlier build to growth and ports.
 """
 import argparse
 import contextlib
@@ -13,6 +13,7 @@ import dataclasses
 import datetime
 import functools
 import json
+import os
 import pathlib
 import statistics
 import subprocess
@@ -29,6 +30,7 @@ import slices  # noqa: E402
 import zookeeper  # noqa: E402
 
 REACTORS = {1: 0, 2: 1, 4: 3, 8: 6}  # Maps a number of cores to the server's default number of worker threads.
+PREVIOUS_REACTORS = {**REACTORS, 2: 0}  # The same for version 0.9.0.
 PLOT = servers.ROOT / "docs/reference/cores.svg"
 Table = list[list[str]]
 
@@ -40,28 +42,31 @@ class Bench:
     rounds: int
     seconds: float
     writes: bool
+    previous: str | None
 
-    def command(self, cores: int, reactors: int | None) -> Callable[[Any, int], list[str]]:
+    def command(self, cores: int, reactors: int | None, program: str | None = None) -> Callable[[Any, int], list[str]]:
         """Returns a command builder for Quorate, or for etcd if `reactors` is None. The admin address is reused as a TLS client port."""
         def of(cluster: Any, i: int) -> list[str]:
             if reactors is None:
                 words, listen = ["env", f"GOMAXPROCS={cores}", *servers.etcd_command(cluster, i)], "--listen-client-urls"
             else:
                 words, listen = [*servers.quorate_command(cluster, i), "--reactors", str(reactors)], "--listen-etcd"
+                words[0] = program or words[0]
                 del words[words.index("--listen-admin"):words.index("--listen-admin") + 2]
             words[words.index(listen) + 1] = f"http://{cluster.clients[i]},https://{cluster.admins[i]}"
             return [*words, *servers.tls_flags(self.directory)]
         return of
 
     @contextlib.contextmanager
-    def started(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None) -> Iterator[list[Any]]:
-        """Starts two CPU-limited clusters. The first is Quorate. The second is etcd, or Quorate with `other` worker threads if that is set."""
+    def started(self, cores: int, nodes: int = 1, percent: int = 12, other: int | None = None, previous: str | None = None) -> Iterator[list[Any]]:
+        """Starts CPU-limited clusters: Quorate, then etcd or Quorate with `other` worker threads, and then the program `previous` if it is set."""
+        builds = [(REACTORS[cores], None), (other, None), *([(PREVIOUS_REACTORS[cores], previous)] if previous else [])]
         with contextlib.ExitStack() as stack:
             clusters = []
-            for reactors in (REACTORS[cores], other):
+            for reactors, program in builds:
                 data = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir=self.directory))) / "data"
                 name = "etcd" if reactors is None else "quorate"
-                clusters.append(stack.enter_context(servers.Cluster(name, nodes, data, self.command(cores, reactors))))
+                clusters.append(stack.enter_context(servers.Cluster(name, nodes, data, self.command(cores, reactors, program))))
                 for process in clusters[-1].processes:
                     stack.enter_context(slices.limited(process.pid, cores, percent))
             yield clusters
@@ -76,8 +81,9 @@ class Bench:
         print(f"cores: {load}: {rounds}", file=sys.stderr)
         return [statistics.median(column) for column in zip(*rounds)]
 
-    def head(self, title: str) -> list[str]:
-        return [title, "Quorate", self.etcd_name, "ratio", "target", "met"]
+    def head(self, title: str, other: str = "", previous: str | None = None) -> list[str]:
+        earlier = [servers.quorate_name(previous)] if previous else []
+        return [title, "Quorate", other or self.etcd_name, *earlier, "ratio", "target", "met"]
 
 
 def row(title: str, rates: list[float], target: float = 0) -> list[str]:
@@ -107,13 +113,13 @@ def plot(measured: dict[str, dict[int, list[float]]], names: list[str]) -> str:
 def growth(bench: Bench) -> Table:
     measured: dict[str, dict[int, list[float]]] = {"put": {}, "get": {}}
     for cores in REACTORS:
-        with bench.started(cores) as clusters:
+        with bench.started(cores, previous=bench.previous) as clusters:
             for op, rates in measured.items():
                 rates[cores] = bench.medians(clusters, f"{op} --conns 256 --keys 1000")
     if bench.writes:
         PLOT.write_text(plot(measured, ["Quorate", bench.etcd_name]))
     targets = {("put", 2): 4, ("put", 8): 3.5, ("get", 8): 3}
-    return [bench.head("one node, 256 connections"),
+    return [bench.head("one node, 256 connections", previous=bench.previous),
             *(row(f"{op}s/s, {cores} x 12 %, `--reactors {REACTORS[cores]}`", pair, targets.get((op, cores), 0))
               for op, rates in measured.items() for cores, pair in rates.items())]
 
@@ -139,22 +145,31 @@ def rates_on_eight(bench: Bench, clusters: list[Any], load: Callable[[Any], lock
 
 def ports(bench: Bench) -> Table:
     """ZooKeeper's and Consul's ports. The JVM is warmed up before it is limited."""
-    table = [["one node, 8 x 12 %", "Quorate", "the original", "ratio", "target", "met"]]
+    table = [bench.head("one node, 8 x 12 %", "the original", bench.previous)]
     reactors = ["--reactors", str(REACTORS[8])]
 
     program = zookeeper.Bench(1, bench.directory, argparse.Namespace()).program("zookeeper_load")
     ours, theirs = zookeeper.Quorate(1, bench.directory / "quorate-zookeeper"), locks.ZooKeeper(1, bench.directory / "zookeeper")
     ours.commands[0] += reactors
     theirs.commands[0].insert(1, "-XX:ActiveProcessorCount=8")
-    with ours, theirs:
+    ensembles = [ours, theirs]
+    if bench.previous:
+        earlier = zookeeper.Quorate(1, bench.directory / "previous-zookeeper")
+        earlier.commands[0] = [bench.previous, *earlier.commands[0][1:], *reactors]
+        ensembles.append(earlier)
+    with contextlib.ExitStack() as stack:
+        for ensemble in ensembles:
+            stack.enter_context(ensemble)
         locks.recipe(program, theirs, locks.JIT_SECONDS, "setData", 64, 1)
         for title, shape in (("256 connections", (256, 1)), ("8 connections with 32 in flight", (8, 32))):
             def set_data(cluster: Any, shape: tuple[int, int] = shape) -> locks.Figure:
                 return locks.recipe(program, cluster, bench.seconds, "setData", *shape)
-            table.append(row(f"setData/s, {title}, beside {theirs.name}", rates_on_eight(bench, [ours, theirs], set_data), 2))
+            table.append(row(f"setData/s, {title}, beside {theirs.name}", rates_on_eight(bench, ensembles, set_data), 2))
 
     commands = {"quorate": lambda cluster, i: [*consul.quorate_command(cluster, i), *reactors],
                 "consul": lambda cluster, i: ["env", "GOMAXPROCS=8", *consul.consul_command(cluster, i)]}
+    if bench.previous:
+        commands["previous"] = lambda cluster, i: [bench.previous, *commands["quorate"](cluster, i)[1:]]
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(consul.Datacenter(name, 1, bench.directory / f"{name}-api", command)) for name, command in commands.items()]
         rates = rates_on_eight(bench, clusters, lambda cluster: consul.wrk(cluster, consul.LOADS["put"][1], round(bench.seconds)))
@@ -190,6 +205,7 @@ def main() -> None:
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--previous", metavar="PROGRAM", type=os.path.abspath, help="also measure this earlier build of Quorate")
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(PARTS):
@@ -198,7 +214,7 @@ def main() -> None:
         print("cores: skipped: it needs root and the cpu controller of cgroup v1 or v2", file=sys.stderr)
         return
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
-        bench = Bench(servers.etcd_name(), pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write)
+        bench = Bench(servers.etcd_name(), pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write, arguments.previous)
         for part in arguments.parts or PARTS:
             head, *rows = PARTS[part](bench)
             text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/cores.py {part} --rounds {bench.rounds} --seconds "

@@ -4,9 +4,12 @@
     bench/sustained.py [PART...] [--nodes 1,3] [--previous PROGRAM] [--scale FACTOR] [--no-write]
 
 The parts are put, cas, zookeeper, consul and start. By default all run. Each server runs alone, on new data. It is filled, overwritten until
-its size on disk is steady, and then measured. Needs `tools/install-packages newest-peers consul`. --previous adds an earlier build of Quorate.
+its size on disk is steady, and then measured. Needs `tools/install-packages newest-peers consul clients`.
+--previous adds an earlier build of Quorate.
 """
 import argparse
+import collections
+import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
@@ -45,6 +48,11 @@ function request()
 end
 function done(all) print(all.requests, all.errors.status + all.errors.read + all.errors.connect) end
 """
+# The stages of a write, by the beginning of their threads' names. The main thread and the unnamed threads come on top.
+STAGES = {"edge-": "workers", "log": "log", "keyspace": "new files", "rocksdb:": "rewriting"}
+# One goroutine of etcd applies all entries, and its backend's commits exclude that goroutine.
+ETCD_SERIAL_FUNCTIONS = r"EtcdServer\)\.applyAll$|backend\.\(\*backend\)\.run$"
+PROFILE_SECONDS = 8
 Lines = Iterator[str]
 
 
@@ -52,11 +60,12 @@ Lines = Iterator[str]
 class Figures:
     rate: float
     cpu_us: float
-    main_thread_us: float
+    serial_us: float | None
     disk_bytes: float
     resident_mib: float
     p99_ms: float | None = None
-    files_ratio: float | None = None  # The largest size of the keyspace's files, over that of the same keys freshly loaded.
+    files_bytes: int | None = None  # The largest size of the keyspace's files.
+    ticks_by_stage: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
 
 
 @dataclasses.dataclass
@@ -81,8 +90,7 @@ class Bench:
 
         found = [Server("Quorate", variant(servers.QUORATE)), Server("Quorate, `--reactors 0`", variant(servers.QUORATE, "--reactors", "0"))]
         if self.previous:
-            version = subprocess.check_output([self.previous, "version"], text=True).partition("quorate version: ")[2].split()[0]
-            found.append(Server(f"Quorate {version}", variant(pathlib.Path(self.previous).resolve())))
+            found.append(Server(servers.quorate_name(self.previous), variant(pathlib.Path(self.previous).resolve())))
         return found
 
     @contextlib.contextmanager
@@ -97,19 +105,36 @@ class Bench:
             yield cluster
 
 
-def table(title: str, measured: dict[str, Figures]) -> Lines:
-    """The last of `measured` is the other product."""
+def table(title: str, measured: dict[str, Figures], fresh_bytes: int = 1) -> Lines:
+    """The last of `measured` is the other product. `fresh_bytes` is the size of the files when the same keys are freshly loaded."""
     def optional(value: float | None, digits: int) -> str:
         return "" if value is None else f"{value:.{digits}f}"
 
     other = list(measured.values())[-1]
-    yield f"\n| {title} | writes/s | p99 ms | CPU us | main thread us | bytes to disk | MiB resident | files | lead in rate | lead in CPU |"
+    yield f"\n| {title} | writes/s | p99 ms | CPU us | serial us | bytes to disk | MiB resident | files | lead in rate | lead in CPU |"
     yield "|---|" + "--:|" * 9
     for name, one in measured.items():
         leads = ["", ""] if one is other else [f"{one.rate / other.rate:.2f}", f"{other.cpu_us / one.cpu_us:.2f}"]
-        cells = [name, f"{one.rate:,.0f}", optional(one.p99_ms, 1), f"{one.cpu_us:.1f}", optional(None if one is other else one.main_thread_us, 1),
-                 f"{one.disk_bytes:,.0f}", f"{one.resident_mib:,.0f}", optional(one.files_ratio, 2), *leads]
+        cells = [name, f"{one.rate:,.0f}", optional(one.p99_ms, 1), f"{one.cpu_us:.1f}", optional(one.serial_us, 1),
+                 f"{one.disk_bytes:,.0f}", f"{one.resident_mib:,.0f}", optional(one.files_bytes and one.files_bytes / fresh_bytes, 2), *leads]
         yield f"| {' | '.join(cells)} |"
+
+    ours = measured["Quorate"]
+    all_ticks = max(ours.ticks_by_stage.total(), 1)
+    shares = {stage: ours.ticks_by_stage[stage] / all_ticks for stage in ("main thread", *STAGES.values(), "other")}
+    yield "\nQuorate's CPU time in us: " + ", ".join(f"{stage} {share * ours.cpu_us:.1f}" for stage, share in shares.items()) + "."
+
+
+def cpu_by_stage(cluster: Any) -> collections.Counter[str]:
+    """Returns the clock ticks that the nodes' threads have used so far."""
+    ticks: collections.Counter[str] = collections.Counter()
+    for process in cluster.processes:
+        for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                name = (thread / "comm").read_text()
+                stage = next((stage for prefix, stage in STAGES.items() if name.startswith(prefix)), "other")
+                ticks["main thread" if thread.name == str(process.pid) else stage] += cpu_ticks(str(thread))
+    return ticks
 
 
 def nodes_text(bench: Bench) -> str:
@@ -153,23 +178,47 @@ def keyspace_samples(cluster: Any) -> Iterator[list[int]]:
         sampler.join()
 
 
-def etcd_protocol(bench: Bench, title: str, shape: list[object], compact_every: int, warmup: int, writes: int) -> Lines:
+def etcd_serial_share(cluster: Any) -> float:
+    """Profiles the leader for a moment, and returns the share of its CPU time that cannot be spread over cores."""
+    url = f"http://{cluster.clients[cluster.leader()]}/debug/pprof/profile?seconds={PROFILE_SECONDS}"
+    profile = subprocess.check_output(["go", "tool", "pprof", "-top", f"-focus={ETCD_SERIAL_FUNCTIONS}", "-nodefraction=0", "-symbolize=none", url],
+                                      text=True, stderr=subprocess.DEVNULL, env={**os.environ, "PPROF_TMPDIR": str(cluster.directory)})
+    return float(profile.partition("% of ")[0].split()[-1]) / 100
+
+
+def measure(cluster: Any, load: list[object], warm_revision: int, is_etcd: bool) -> Figures:
+    """Runs `load`, whose warm-up ends at `warm_revision`."""
+    with keyspace_samples(cluster) as samples, concurrent.futures.ThreadPoolExecutor() as pool:
+        running = pool.submit(run_load, cluster, *load)
+        while not running.done() and int(cluster.status(cluster.clients[0])["header"]["revision"]) < warm_revision:
+            time.sleep(0.2)
+        before = cpu_by_stage(cluster)
+        serial_share = etcd_serial_share(cluster) if is_etcd and len(cluster.processes) == 1 else None
+        report = running.result()
+
+    figures = Figures(report["ops_per_s"], report["server_cpu_us_per_op"], None, report["machine_disk_bytes_per_op"], report["server_rss_mib"],
+                      report["p99_ms"], ticks_by_stage=cpu_by_stage(cluster) - before)
+    if not is_etcd:
+        figures.serial_us, figures.files_bytes = report["main_thread_cpu_us_per_op"], max(samples)
+    elif serial_share is not None:
+        figures.serial_us = serial_share * figures.cpu_us
+    return figures
+
+
+def etcd_protocol(bench: Bench, title: str, shape: list[object], keys: int, compact_every: int, warmup: int, writes: int) -> Lines:
     with bench.started(bench.quorates()[0]) as fresh:
         run_load(fresh, *shape, "--operations", 1)
         fresh.processes[0].terminate()  # A clean stop writes everything to the files.
         fresh.processes[0].wait()
         fresh_bytes = keyspace_bytes(fresh)
 
-    etcd = Server(servers.etcd_name(), lambda cluster, i: [*servers.etcd_command(cluster, i), *servers.NO_QUOTA])
+    etcd = Server(servers.etcd_name(), lambda cluster, i: [*servers.etcd_command(cluster, i), *servers.NO_QUOTA, "--enable-pprof"])
+    load = [*shape, "--compact-every", compact_every, "--warmup-operations", bench.scaled(warmup), "--operations", bench.scaled(writes)]
     measured = {}
     for server in [*bench.quorates(), etcd]:
-        with bench.started(server) as cluster, keyspace_samples(cluster) as samples:
-            report = run_load(cluster, *shape, "--compact-every", compact_every, "--warmup-operations", bench.scaled(warmup),
-                              "--operations", bench.scaled(writes))
-        measured[server.title] = Figures(report["ops_per_s"], report["server_cpu_us_per_op"], report["main_thread_cpu_us_per_op"],
-                                         report["machine_disk_bytes_per_op"], report["server_rss_mib"], report["p99_ms"],
-                                         None if server is etcd else max(samples) / fresh_bytes)
-    yield from table(f"{title}, {nodes_text(bench)}", measured)
+        with bench.started(server) as cluster:
+            measured[server.title] = measure(cluster, load, bench.scaled(keys + warmup), server is etcd)
+    yield from table(f"{title}, {nodes_text(bench)}", measured, fresh_bytes)
 
 
 def put_shape(bench: Bench) -> list[object]:
@@ -177,17 +226,16 @@ def put_shape(bench: Bench) -> list[object]:
 
 
 def put(bench: Bench) -> Lines:
-    return etcd_protocol(bench, "put", put_shape(bench), bench.scaled(100_000), WARMUP_WRITES, WRITES)
+    return etcd_protocol(bench, "put", put_shape(bench), KEYS, bench.scaled(100_000), WARMUP_WRITES, WRITES)
 
 
 def cas(bench: Bench) -> Lines:
-    shape: list[object] = ["cas", "--keys", bench.scaled(20_000), "--value-bytes", 10_000]
-    return etcd_protocol(bench, "compare-and-put of 10 KB", shape, bench.scaled(10_000), 100_000, 200_000)
+    keys = 20_000
+    shape: list[object] = ["cas", "--keys", bench.scaled(keys), "--value-bytes", 10_000]
+    return etcd_protocol(bench, "compare-and-put of 10 KB", shape, keys, bench.scaled(10_000), 100_000, 200_000)
 
 
 def start(bench: Bench) -> Lines:
-    if bench.nodes > 1:
-        return
     yield f"\n| start with {bench.scaled(3 * KEYS):,} records of {bench.scaled(KEYS):,} keys | CPU seconds | MiB resident |\n|---|--:|--:|"
     default, _, *previous = bench.quorates()
     for server in [default, *previous]:
@@ -206,9 +254,13 @@ def start(bench: Bench) -> Lines:
 
 # ---- ZooKeeper's and Consul's protocols, whose load generators run in rounds
 
-def cpu_seconds(folder: str) -> float:
+def cpu_ticks(folder: str) -> int:
     fields = pathlib.Path(folder, "stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return int(fields[11]) + int(fields[12])
+
+
+def cpu_seconds(folder: str) -> float:
+    return cpu_ticks(folder) / os.sysconf("SC_CLK_TCK")
 
 
 def disk_write_bytes() -> int:
@@ -222,12 +274,14 @@ def in_rounds(cluster: Any, one_round: Callable[[], int], writes: int) -> Figure
         pids = [process.pid for process in cluster.processes]
         return [disk_write_bytes(), sum(cpu_seconds(f"/proc/{pid}") for pid in pids), *(cpu_seconds(f"/proc/{pid}/task/{pid}") for pid in pids)]
 
-    before, done, rounds = usage(), 0, 0
+    before, stages_before, done, rounds = usage(), cpu_by_stage(cluster), 0, 0
     while done < writes:
         done += one_round()
         rounds += 1
     disk, cpu, *main_threads = ((after - earlier) / done for after, earlier in zip(usage(), before))
-    return Figures(done / (rounds * ROUND_SECONDS), cpu * 1e6, max(main_threads) * 1e6, disk, cluster.resident_mib())
+    serial_us = max(main_threads) * 1e6 if cluster.name == "Quorate" else None
+    return Figures(done / (rounds * ROUND_SECONDS), cpu * 1e6, serial_us, disk, cluster.resident_mib(),
+                   ticks_by_stage=cpu_by_stage(cluster) - stages_before)
 
 
 def overwrite_znodes(bench: Bench, program: pathlib.Path, ensemble: Any) -> Figures:
@@ -282,11 +336,11 @@ def consul_part(bench: Bench) -> Lines:
 PARTS = {"put": put, "cas": cas, "zookeeper": zookeeper_part, "consul": consul_part, "start": start}
 
 
-def section(part: str, directory: pathlib.Path, options: argparse.Namespace) -> Lines:
-    scale = f" --scale {options.scale:g}" if options.scale != 1 else ""
-    yield f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/sustained.py {part}{scale}`. {servers.machine()}."
-    for nodes in options.nodes.split(","):
-        yield from PARTS[part](Bench(directory, int(nodes), options.scale, options.previous))
+def section(part: str, bench: Bench) -> Lines:
+    scale = f" --scale {bench.scale:g}" if bench.scale != 1 else ""
+    command = f"bench/sustained.py {part} --nodes {bench.nodes}{scale}"
+    yield f"Measured {datetime.date.today()} at commit {servers.commit()} with `{command}`. {servers.machine()}."
+    yield from PARTS[part](bench)
 
 
 def main() -> None:
@@ -302,7 +356,9 @@ def main() -> None:
 
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
         for part in options.parts or PARTS:
-            servers.publish("bench/sustained.py", f"sustained {part}", section(part, pathlib.Path(directory), options), write=not options.no_write)
+            for nodes in ["1"] if part == "start" else options.nodes.split(","):
+                bench = Bench(pathlib.Path(directory), int(nodes), options.scale, options.previous)
+                servers.publish("bench/sustained.py", f"sustained {part} on {nodes}", section(part, bench), write=not options.no_write)
 
 
 if __name__ == "__main__":

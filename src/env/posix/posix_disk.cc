@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
+#include <pthread.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -249,7 +250,11 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::Open(const std::string& root, Exec
   const bool made = std::filesystem::create_directories(root, error);
   if (error) return FileFailure(root, "cannot make the directory", error.value());
   if (made) std::filesystem::permissions(root, std::filesystem::perms::owner_all, error);
-  return std::unique_ptr<PosixDisk>(new PosixDisk(root, executor, /*is_read_only=*/false));
+
+  std::unique_ptr<PosixDisk> disk(new PosixDisk(root, executor, /*is_read_only=*/false));
+  disk->log_thread_.Add([] { ::pthread_setname_np(::pthread_self(), "log"); });
+  disk->background_thread_.Add([] { ::pthread_setname_np(::pthread_self(), "log-files"); });
+  return disk;
 }
 
 Result<std::unique_ptr<PosixDisk>> PosixDisk::OpenReadOnly(const std::string& root, Executor& executor) {

@@ -1,5 +1,6 @@
 #include "store/engine_rocksdb/batch_writer.h"
 
+#include <pthread.h>
 #include <rocksdb/iostats_context.h>
 
 #include <algorithm>
@@ -24,7 +25,9 @@ constexpr std::chrono::seconds kIdleTimeout{10};
 
 }  // namespace
 
-BatchWriter::BatchWriter(RocksFiles& files) : files_(files), thread_(1, kWriterNiceness) {}
+BatchWriter::BatchWriter(RocksFiles& files) : files_(files), thread_(1, kWriterNiceness) {
+  thread_.Post([] { ::pthread_setname_np(::pthread_self(), "keyspace"); });
+}
 
 Status BatchWriter::Load() {
   const auto found = FindIncarnations(files_.db());

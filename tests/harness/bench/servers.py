@@ -216,6 +216,11 @@ def etcd_name():
     return subprocess.check_output([ETCD, "--version"], text=True).splitlines()[0].replace("etcd Version:", "etcd")
 
 
+def quorate_name(program: str) -> str:
+    """Returns a name such as "Quorate 0.9.0"."""
+    return "Quorate " + subprocess.check_output([program, "version"], text=True).partition("quorate version: ")[2].split()[0]
+
+
 def commit() -> str:
     """Returns the commit that the measured program was built from. It ends in "+" if the build had uncommitted changes."""
     version = subprocess.check_output([QUORATE, "version"], text=True)
