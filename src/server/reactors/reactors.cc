@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/log.h"
@@ -17,6 +18,9 @@ constexpr std::uint64_t kSampleIntervalNs = kSecond;
 constexpr double kSaturatedUtilization = 0.9;
 constexpr std::uint64_t kLogAfterSeconds = 10;
 constexpr std::uint64_t kLogIntervalSeconds = 600;
+// A request's socket work is about as much as its work on the main thread, so two workers keep up with that thread.
+// More would only make the batches smaller, and cost it more wake-ups.
+constexpr std::ptrdiff_t kSocketWorkersMax = 2;
 
 std::uint64_t CpuNs(clockid_t clock) {
   timespec time{};
@@ -71,8 +75,7 @@ void Reactors::MonitorStalls(std::uint64_t interval_ns, std::function<void()> on
 void Reactors::OffloadStreams(net::Reactor& main_reactor, net::StreamOffloader::Policy policy) {
   if (workers_.empty()) return;
   std::vector<net::StreamOffloader::Worker> targets;
-  targets.reserve(workers_.size());
-  for (const auto& worker : workers_) targets.push_back(worker->OffloadTarget());
+  for (const auto& worker : workers_ | std::views::take(kSocketWorkersMax)) targets.push_back(worker->OffloadTarget());
   offloader_ = std::make_unique<net::StreamOffloader>(main_reactor, std::move(targets), policy);
 }
 
