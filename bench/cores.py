@@ -13,7 +13,6 @@ import dataclasses
 import datetime
 import functools
 import json
-import os
 import pathlib
 import statistics
 import subprocess
@@ -166,10 +165,12 @@ def ports(bench: Bench) -> Table:
                 return locks.recipe(program, cluster, bench.seconds, "setData", *shape)
             table.append(row(f"setData/s, {title}, beside {theirs.name}", rates_on_eight(bench, ensembles, set_data), 2))
 
-    commands = {"quorate": lambda cluster, i: [*consul.quorate_command(cluster, i), *reactors],
-                "consul": lambda cluster, i: ["env", "GOMAXPROCS=8", *consul.consul_command(cluster, i)]}
+    def quorate(build: str) -> Callable[[Any, int], list[str]]:
+        return lambda cluster, i: [build, *consul.quorate_command(cluster, i)[1:], *reactors]
+
+    commands = {"quorate": quorate(str(servers.QUORATE)), "consul": lambda cluster, i: ["env", "GOMAXPROCS=8", *consul.consul_command(cluster, i)]}
     if bench.previous:
-        commands["previous"] = lambda cluster, i: [bench.previous, *commands["quorate"](cluster, i)[1:]]
+        commands["previous"] = quorate(bench.previous)
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(consul.Datacenter(name, 1, bench.directory / f"{name}-api", command)) for name, command in commands.items()]
         rates = rates_on_eight(bench, clusters, lambda cluster: consul.wrk(cluster, consul.LOADS["put"][1], round(bench.seconds)))
@@ -205,7 +206,7 @@ def main() -> None:
     parser.add_argument("parts", nargs="*", metavar="PART", help=" ".join(PARTS))
     parser.add_argument("--seconds", type=float, default=5, help="set the duration of each round")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--previous", metavar="PROGRAM", type=os.path.abspath, help="also measure this earlier build of Quorate")
+    parser.add_argument("--previous", metavar="PROGRAM", help="also measure this earlier build of Quorate")
     parser.add_argument("--no-write", action="store_true", help="print the tables without updating docs/")
     arguments = parser.parse_args()
     if unknown := set(arguments.parts) - set(PARTS):
@@ -214,7 +215,8 @@ def main() -> None:
         print("cores: skipped: it needs root and the cpu controller of cgroup v1 or v2", file=sys.stderr)
         return
     with tempfile.TemporaryDirectory(prefix="bench-", dir=servers.ROOT / "build") as directory:
-        bench = Bench(servers.etcd_name(), pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write, arguments.previous)
+        previous = arguments.previous and str(pathlib.Path(arguments.previous).resolve())
+        bench = Bench(servers.etcd_name(), pathlib.Path(directory), arguments.rounds, arguments.seconds, not arguments.no_write, previous)
         for part in arguments.parts or PARTS:
             head, *rows = PARTS[part](bench)
             text = (f"Measured {datetime.date.today()} at commit {servers.commit()} with `bench/cores.py {part} --rounds {bench.rounds} --seconds "
