@@ -205,7 +205,9 @@ class Member:
                    *self.own_flags, *extra]
         if self.cluster.size > 1:
             command += ["--initial-cluster", ",".join(f"{m.name}={m.advertised}" for m in self.cluster.members)]
-        if self.proxy:
+        # A recovered member listens for its former peers. A lone one would take the default port, which all suites share.
+        is_recovered_alone = self.cluster.size == 1 and (self.data_dir / "before-recovery-1").exists() and "--listen-peer" not in command
+        if self.proxy or is_recovered_alone:
             command += ["--listen-peer", self.peer]
         # It is a variable, because version 0.9.0 does not know the flag.
         variables = {**os.environ, **({"QUORATE_INSECURE": "true"} if self.cluster.is_declared_open else {}), **self.own_variables}
