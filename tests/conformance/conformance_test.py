@@ -175,8 +175,9 @@ def a_waiter_whose_connection_alone_is_silent_gets_its_lock(library):
 
 @scenario
 def a_lost_reply_never_applies_a_write_twice(library):
-    network, name = library.proxy(), library.name
-    client, marker = library.start(network.address, library.cluster.members[1].etcd), "marker-" + library.language
+    # Both endpoints lead through the proxy, because a client skips an endpoint whose probe takes a second.
+    network, name = library.proxy(*(member.etcd for member in library.cluster.members[:2])), library.name
+    client, marker = library.start(network.address, network.address), "marker-" + library.language
 
     def lose_reply(text, applied, *command):
         network.lose("reply", text)
@@ -196,6 +197,31 @@ def a_lost_reply_never_applies_a_write_twice(library):
     lose_reply(marker + "=", lambda: library.value(name, "us"), "transfer", name, 1, marker)
     client.answer()
     assert (library.value(name, "eu"), library.value(name, "us")) == ("-1", "1")
+
+
+@scenario
+def a_lease_grant_whose_reply_is_lost_is_retried(library):
+    network, name, ttl = library.proxy(), library.name, 120
+    # HTTP/2 compresses the path, so the C++ library's grant is recognized by its gRPC message: the length 2, and the TTL as field 1.
+    grant = "\0\0\0\0\x02\x08" + chr(ttl) if library.language == "cpp" else "lease/grant"
+
+    def run_with_lost_grant(*command):
+        client, earlier_grants = library.start(network.address), network.count(grant)
+        network.lose("reply", grant)
+        client.send(*command)
+        network.wait()
+        network.cut()
+
+        answer = client.answer()
+        assert network.count(grant) >= earlier_grants + 2
+        return answer
+
+    token = run_with_lost_grant("lock", name, "exclusive", ttl, -1)
+    assert [holder["token"] for holder in library.tickets("holders")] == [token]
+
+    if library.language != "cpp":  # That library has no registrations.
+        run_with_lost_grant("join", name + "/", "ann", "here", ttl)
+        assert library.value(name + "/ann") == "here"
 
 
 @scenario
@@ -511,7 +537,7 @@ if __name__ == "__main__":
     run([keys_are_written_compared_and_watched, each_mode_admits_its_number_of_holders_and_tokens_fence_writes, observers_follow_an_election,
          the_youngest_waiter_in_a_deadlock_fails, a_holder_that_is_stopped_past_its_ttl_is_fenced_out,
          a_broken_lock_is_reported_without_a_renewal, a_lost_reply_never_applies_a_write_twice, a_write_that_no_member_received_did_not_happen,
-         an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown,
+         a_lease_grant_whose_reply_is_lost_is_retried, an_http_error_from_a_proxy_leaves_the_outcome_of_a_write_unknown,
          transactions_run_again_after_a_conflict_or_a_phantom, databases_and_keys_change_together_or_not_at_all,
          a_program_that_is_killed_around_the_decision_leaves_nothing_in_doubt, locks_queues_and_watches_survive_a_killed_leader,
          changes_that_a_rollback_cannot_undo_are_not_reported_as_an_abort, tls_users_and_spaces_work_together,
