@@ -124,6 +124,10 @@ def killed_clients_leave_no_partial_transfers():
             time.sleep(rng.random() * 0.1)
             program.kill()
             program.communicate()
+
+        # A database lists a branch only after its preparation has reached the disk. The row is locked all the while.
+        for database in (shop.orders, shop.stock):
+            wait_for("the last client's branch to end", lambda: database.query("SELECT amount FROM account FOR UPDATE"))
         check_balances_against_store(shop)
 
 
