@@ -38,7 +38,8 @@ def store_only_at_the_leader(cluster, leader, spaces):
 
 
 def a_write_that_never_committed_is_not_restored_in_any_order_of_the_directories():
-    with SpacesCluster(3) as cluster:
+    # The leader must store the writes before it notices that its followers are paused, and steps down.
+    with SpacesCluster(3, flags=("--election-timeout", "3s")) as cluster:
         (leader, *followers), spaces, numbers = cluster.members, ("default", *OTHER_PROTOCOLS), itertools.count()
         for protocol in OTHER_PROTOCOLS:
             cluster.create(protocol, "--protocol", protocol)

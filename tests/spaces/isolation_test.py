@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Tests that the users, quota, request floods and slow watchers of one space do not affect other spaces."""
 import contextlib
+import json
 import ssl
 import subprocess
 import urllib.request
@@ -10,7 +11,7 @@ import grpc
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, QUORATE, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from harness.space_client import WITH_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import WITH_WORKERS, SpaceClient, initialize_space, open_watch, refused, three_nodes
 
 MIB = b"x" * (1 << 20)
 
@@ -31,7 +32,7 @@ def an_auth_token_is_valid_only_in_its_own_space():
         stranger = SpaceClient(node.etcd, "blue").with_token(tokens["red"])
         refused("invalid auth token", stranger.get, b"whose")
         refused("invalid auth token", stranger.call, "KV/Put", key=b"k")
-        assert "invalid auth token" in Watch(stranger, key=b"k").created.cancel_reason
+        assert "invalid auth token" in open_watch(stranger, key=b"k").created.cancel_reason
         refused("authentication failed", stranger.call, "Auth/Authenticate", name="root", password="red")
     assert not SpaceClient(n1.etcd).call("Auth/AuthStatus").enabled
 
@@ -40,15 +41,25 @@ def benchmarks_log_in_to_each_space():
     create("load0", "load1")
     for name in ("load0", "load1"):
         SpaceClient(n1.etcd, name).enable_auth("secret")
-    brief = ("--seconds", 0.2, "--warmup", 0)
-    cluster.quorate("bench", "put", "--space", "load", "--spaces", 2, "--conns", 6, "--keys", 12, *brief, "--user", "root:secret")
+    cluster.quorate("bench", "put", "--space", "load", "--spaces", 2, "--conns", 6, "--keys", 12, "--operations", 600, "--user", "root:secret")
     for name in ("load0", "load1"):
         client = SpaceClient(n1.etcd, name)
         client.with_token(client.call("Auth/Authenticate", name="root", password="secret").token)
         assert client.call("KV/Range", key=b"bench/", range_end=b"bench0", count_only=True).count > 0
-    for words in (("fill", "--keys", "10"), ("watch", "--seconds", "0.2")):
-        subprocess.run([QUORATE, "bench", *words, "--space", "load0", "--user", "root:secret", "--endpoints", n2.etcd], check=True,
-                       stdout=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+
+    def bench_as_root(*words):
+        return subprocess.run([QUORATE, "bench", *words, "--space", "load0", "--user", "root:secret", "--endpoints", n2.etcd],
+                              capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+
+    def watch_with_events():
+        """Returns None if a stall has covered the whole measurement."""
+        done = bench_as_root("watch", "--seconds", "0.2", "--json")
+        assert done.stdout, done
+        return done if json.loads(done.stdout)["events"] else None
+
+    for done in (bench_as_root("fill", "--keys", "10"), wait_for("a measurement with events", watch_with_events)):
+        assert done.returncode == 0, done
+
     wrong = cluster.quorate("bench", "availability", "--space", "load0", "--user", "root:wrong", check=False)
     assert wrong.returncode == 2 and "authentication failed" in wrong.stderr, wrong
     for words, message in ((("put",), "user name is empty"), (("availability", "--seconds", 0.2), "no write was acknowledged")):
@@ -82,9 +93,9 @@ def exceeding_a_quota_raises_the_alarm_only_in_that_space():
 def a_write_flood_and_stalled_watchers_do_not_block_other_spaces():
     """Sends more than a peer link's limit of 64 MiB at once, and then reads all of it in one response."""
     create("loud", "calm")
-    slow = [Watch(SpaceClient(node.etcd, "loud"), key=b"k", range_end=b"l") for node in (n2, n3)]
+    slow = [open_watch(SpaceClient(node.etcd, "loud"), key=b"k", range_end=b"l") for node in (n2, n3)]
     calm = SpaceClient(n3.etcd, "calm")
-    prompt, loud = Watch(calm, key=b"k"), [SpaceClient(n3.etcd, "loud") for _ in range(10)]
+    prompt, loud = open_watch(calm, key=b"k"), [SpaceClient(n3.etcd, "loud") for _ in range(10)]
     puts = [loud[number % 10].call_async("KV/Put", key=b"k%d" % number, value=MIB) for number in range(70)]
     while True:
         revision = calm.call("KV/Put", key=b"k").header.revision

@@ -19,7 +19,7 @@ from kazoo.client import KazooClient
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, free_ports, run, wait_for
 from harness.spaces import SpacesCluster, b64
-from harness.space_client import SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import SpaceClient, initialize_space, open_watch, refused, three_nodes
 
 ZOOKEEPER, CONSUL, ONLY_DEFAULT = free_ports(3)
 
@@ -108,7 +108,7 @@ def the_status_page_plots_all_spaces_or_one():
     create("idle")
     released = [n2.metric(name) for name in ("etcd_mvcc_put_total", "quorate_revision")]
     client = SpaceClient(n2.etcd, "plotted")
-    watch = Watch(client, key=b"other")
+    watch = open_watch(client, key=b"other")
     for _ in range(50):
         client.call("KV/Put", key=b"k")
     wait_for("the writes and the watch", lambda: sum((seconds := plotted(n2, "plotted"))["writes"]) == 50 and seconds["watches"][-1] == 1)

@@ -104,13 +104,14 @@ def offloaded_spaces_serve_keys_watches_leases_and_locks():
             assert seen == list(range(first, first + len(seen)))
         assert client.get(b"mine") == b"v" and client.get(b"whose") == name.encode()
         assert len(client.call("Cluster/MemberList").members) == len(cluster.members)
-        assert client.call("Maintenance/Status").leader
-        lease = client.call("Lease/LeaseGrant", TTL=2).ID
-        client.call("KV/Put", key=b"leased", lease=lease)
+        wait_for("a leader in the status", lambda: client.call("Maintenance/Status").leader)
+        # Under this load, the lease can expire before the put.
+        wait_for("a leased key", lambda: client.call("KV/Put", key=b"leased", lease=client.call("Lease/LeaseGrant", TTL=2).ID))
         succeeds("lock", "--space", name, "--endpoints", node.etcd, "it", "true")
     for name in SPACES:
         wait_for("the lease to end", lambda: cluster.get(name, "leased") is None)
-    assert all(int(space["load"]) > 0 and space["leader"] for space in cluster.spaces())
+    # The list omits the report of a node that needs more than a second to reply.
+    wait_for("each space's load and leader", lambda: all(int(space.get("load", 0)) > 0 and space.get("leader") for space in cluster.spaces()))
     assert re.search(r'quorate_space_size_bytes{space="s0"} [1-9]', cluster.metrics(replica_nodes[0]))
     with urllib.request.urlopen(f"http://{replica_nodes[0].host}:{PORT_OF_S0}/metrics", timeout=PATIENCE_SECONDS) as answer:
         assert re.search(r"^etcd_mvcc_put_total [1-9]", answer.read().decode(), re.MULTILINE)

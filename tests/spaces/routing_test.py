@@ -23,7 +23,7 @@ from harness.consul import dns_wire
 from harness.etcd.websocket import WebSocket
 from harness.load import background_load
 from harness.spaces import b64
-from harness.space_client import NO_WORKERS, SpaceClient, Watch, initialize_space, refused, three_nodes
+from harness.space_client import NO_WORKERS, SpaceClient, Watch, initialize_space, open_watch, refused, three_nodes
 
 BOUND, ONLY_DEFAULT = free_ports(2)
 
@@ -117,7 +117,7 @@ def a_busy_port_is_retried_and_closes_when_its_space_is_deleted():
         assert f"http://{n2.host}:{port}" not in urls_of(SpaceClient(n1.etcd, "brief"))
     wait_for("the port", lambda: listens(n2.host, port))
     SpaceClient(f"{n2.host}:{port}").put(b"k")
-    watches = [Watch(SpaceClient(node.etcd, "brief"), key=b"other") for node in cluster.members]
+    watches = [open_watch(SpaceClient(node.etcd, "brief"), key=b"other") for node in cluster.members]
     cluster.quorate("space", "delete", "brief", "--confirm", "brief")
     for watch in watches:
         refused("the space was deleted", watch.next)
@@ -159,7 +159,7 @@ def websocket_and_quorate_clients_select_a_space_by_name():
 def watches_and_lock_waits_continue_while_the_replica_moves():
     create("moving", "n1")
     clients = [SpaceClient(node.etcd, "moving") for node in cluster.members]
-    quiet = [Watch(client, key=b"quiet") for client in clients]
+    quiet = [open_watch(client, key=b"quiet") for client in clients]
     held = cluster.call("locks/acquire", {"name": "l", "ttl_ms": 600_000}, "moving")["ticket"]
 
     def write():
@@ -172,7 +172,7 @@ def watches_and_lock_waits_continue_while_the_replica_moves():
         wait_for("three to wait", lambda: len(cluster.call("locks/list", {"name": "l"}, "moving")["locks"][0].get("waiters", [])) == 3)
         first = [clients[0].put(b"busy") for _ in range(3)][-1]
         clients[0].call("KV/Compact", "Compaction", revision=first)  # Compacts past the start revision of the quiet watches.
-        busy = [Watch(client, key=b"busy", start_revision=first) for client in clients]
+        busy = [open_watch(client, key=b"busy", start_revision=first) for client in clients]
         with background_load(write, pause_seconds=0.005):
             move("moving", "n2")
         last = clients[2].put(b"busy")
@@ -299,7 +299,7 @@ def a_dead_node_turns_critical_in_the_consul_catalog_of_a_space():
 
 def nodes_stop_cleanly_with_clients_in_their_spaces():
     port, = create("last", "n3", "--listen-zookeeper")
-    clients = [(Watch(SpaceClient(node.etcd, "last"), key=b"k"), socket.create_connection((node.host, port))) for node in cluster.members]
+    clients = [(open_watch(SpaceClient(node.etcd, "last"), key=b"k"), socket.create_connection((node.host, port))) for node in cluster.members]
     for node in cluster.members:
         node.process.send_signal(signal.SIGTERM)
     assert [node.process.wait(PATIENCE_SECONDS) for node in cluster.members] == [0] * len(clients)
