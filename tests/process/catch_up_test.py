@@ -64,16 +64,18 @@ def all_first_members_are_replaced_by_way_of_snapshots():
         cluster.wait_equal_hashes()
 
 
-def sizes(member):
-    """Of the snapshots that it has received whole."""
-    return [int(size) for size in re.findall(r"received a snapshot of (\d+) bytes", member.log_text())]
+def sizes(log):
+    """Of the snapshots that a member has received whole."""
+    return [int(size) for size in re.findall(r"received a snapshot of (\d+) bytes", log)]
 
 
 def a_cut_link_costs_only_what_had_not_arrived():
     with Cluster(3, flags=[*FLAGS, "--snapshot-rate", str(RATE_BYTES)], proxies=True) as cluster:
         for _ in range(3):
-            leader, victim = a_follower(cluster)
+            _, victim = a_follower(cluster)
             leave_behind(cluster, victim, 12)
+            leader = cluster.leader()  # The writes may have caused an election.
+            logged = len(victim.log_text())  # An earlier round may have left a snapshot unfinished.
             ballot, before = leader.metric("quorate_ballot"), leader.metric("quorate_snapshot_sent_bytes_total")
             size = leader.metric("quorate_keyspace_bytes")
             victim.start()
@@ -85,11 +87,12 @@ def a_cut_link_costs_only_what_had_not_arrived():
             second = leader.metric("quorate_snapshot_sent_bytes_total") - before - first
             if leader.metric("quorate_is_leader") and leader.metric("quorate_ballot") == ballot:
                 break  # another leader starts over, as it should
-        whole = sizes(victim)[-1]
+        log = victim.log_text()[logged:]
+        whole = sizes(log)[-1]
         print(f"      of {whole >> 20} MiB, {100 * first / whole:.0f} % were sent before the cut and {100 * second / whole:.0f} % after it")
         assert first < whole, "the link was cut after the end"
         assert second <= 0.6 * whole, (first, second, whole)
-        assert victim.log_text().count("receiving a snapshot") == len(sizes(victim)), "it began anew"
+        assert log.count("receiving a snapshot") == len(sizes(log)), "it began anew"
         cluster.wait_equal_hashes()
 
 

@@ -21,6 +21,7 @@ from harness.spaces import SpacesCluster, b64
 from harness.zookeeper import wire
 
 NO_LIMIT = ("--drain-timeout", "1h")
+STEADY = ("--election-timeout", "2s")  # An election fails the writes in flight, and so does a leadership transfer that takes this long.
 WORKERS = ("--reactors", "2", "--home-connections", "0")
 
 
@@ -94,7 +95,7 @@ def cluster_with_spaces(*flags):
 
 
 def check_writes_during_sigterm(*flags):
-    with cluster_with_spaces(*flags) as (cluster, addresses), concurrent.futures.ThreadPoolExecutor(64) as pool:
+    with cluster_with_spaces(*STEADY, *flags) as (cluster, addresses), concurrent.futures.ThreadPoolExecutor(64) as pool:
         stopping, other, _ = cluster.members
         cluster.create("only-here", "--on", "n1")
         writers, finished = [], False

@@ -292,7 +292,7 @@ def the_lock_benchmark_sees_no_violation_when_the_leader_is_killed():
 def the_load_generator_notices_two_holders():
     with cluster_shell() as one, cluster_shell() as other:  # Two independent clusters both grant the same lock.
         both = f"{one.cluster.endpoints},{other.cluster.endpoints}"
-        report = json.loads(one.sh(f"quorate bench locks --clients 8 --hold 20ms --warmup 0 --seconds 1 --json --endpoints {both}", 1))
+        report = json.loads(one.sh(f"quorate bench locks --clients 8 --hold 20ms --warmup 0 --seconds 3 --json --endpoints {both}", 1))
         assert report["two_holders"] > 0 and report["old_tokens"] > 0, report
 
 

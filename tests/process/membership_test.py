@@ -197,6 +197,8 @@ def all_first_members_are_replaced_one_after_the_other():
             cluster.fill(3)  # so that the first members are long past in what a newcomer reads first
             for first in list(cluster.members):
                 cluster.replace(first, interrupted=first.name != "n1")
+            for _ in range(2):  # n6 already votes in the first phase of its promotion. Until the second, a quorum needs n4 and n5.
+                wait_for("a write", lambda: cluster.cli("kv", "put", "a", "b").returncode == 0)
             cluster.wait_equal_hashes()
             assert cluster.listed() == ["n4", "n5", "n6"], cluster.listed()
             for member in cluster.members:  # two are a quorum, whichever
@@ -328,6 +330,7 @@ def a_full_keyspace_refuses_writes_until_it_is_disarmed():
     with Cluster(1, start=False) as cluster:
         member = cluster.members[0].start("--quota-backend-bytes", "100000")
         cluster.wait_healthy()
+
         def put(key):
             return cluster.etcdctl("put", key, "v" * 1000, check=False)
 

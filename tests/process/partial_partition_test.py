@@ -46,7 +46,7 @@ def check_every_space_elects(link_down_seconds, leaders):
 
 def check_preferred_node_waits_for_its_links(size):
     """Of three nodes, the preferred one reaches a majority. It must still not lead, because the third would lose its leader."""
-    with LinkedCluster(size, election_timeout="1s") as cluster:
+    with LinkedCluster(size, election_timeout="2s") as cluster:
         preferred, leader, *others = cluster.members
         cluster.make_leader(leader)
         cluster.create("tenant", "--copies", size, "--leader-zones", leader.zone)

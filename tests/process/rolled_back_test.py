@@ -27,8 +27,9 @@ def roll_back(cluster, member, meanwhile):
 
 
 def write(cluster, count, endpoints=None):
+    """Retries each put, because a member that was frozen for a copy may have caused an election."""
     for index in range(count):
-        cluster.etcdctl("put", f"key{index}", "value", endpoints=endpoints)
+        wait_for("a put", lambda: cluster.etcdctl("put", f"key{index}", "value", endpoints=endpoints))
 
 
 def has_rejoined(member, former_id):
@@ -51,6 +52,7 @@ def a_rolled_back_member_rejoins_automatically_as_a_new_voter():
         assert (victim.data_dir / "set-back-1" / "wal").is_dir()
         assert "was set back" in victim.log_text(), victim.log_text()
         assert any("starts with less than it had said is durable" in m.log_text() for m in (leader, other))
+        write(cluster, 2)  # A new member already votes in the first phase of its promotion. Until the second, a quorum needs `other`.
         other.kill()
         write(cluster, 3, endpoints=f"{leader.etcd},{victim.etcd}")
         other.start()

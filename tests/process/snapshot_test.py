@@ -212,7 +212,9 @@ def a_member_whose_keyspace_is_gone_is_filled_by_a_snapshot_while_the_others_ser
     with Cluster(3) as cluster:
         big = "x" * 1_000_000
         for i in range(48):  # enough that the log no longer reaches back to its beginning
-            cluster.etcdctl("put", f"big{i:02}", stdin=big)
+            wait_for("a put", lambda: cluster.etcdctl("put", f"big{i:02}", stdin=big))
+        for member in cluster.members:  # A member releases its log only after a flush, which runs in the background.
+            wait_for(f"{member.name} to release its log", lambda: member.metric("quorate_log_first_index") > 2)
         member = cluster.members[2]
         member.kill(signal.SIGTERM)
         shutil.rmtree(member.data_dir / "keyspace")
