@@ -21,6 +21,9 @@ def fields_of(line):
 
 class CallersCluster(SpacesCluster):
     def __init__(self, *flags):
+        # After an election timeout of silence, the first member closes the connections that it relays, and writes in flight fail.
+        if "--election-timeout" not in flags:
+            flags = (*flags, "--election-timeout", "1500ms")
         super().__init__(2, flags=["--bcrypt-cost", "4", "--reactors", "2", "--home-connections", "0", "--consul",
                                    "acl.enabled=true,acl.default_policy=deny", "--zookeeper", "clickhouseOperations=true,4lw.commands.whitelist=*",
                                    *flags])

@@ -33,7 +33,9 @@ class SecureCluster(Cluster):
     """Two members on their own loopback addresses. The tests connect to n1, which forwards `tenant` to its only replica on n2."""
 
     def __init__(self, *flags):
-        super().__init__(2, start=False, flags=["--require-auth", "--bcrypt-cost", "4", "--reactors", "1", "--home-connections", "0", *flags])
+        # After an election timeout of silence, n1 closes the connections that it relays, and its health checks fail.
+        super().__init__(2, start=False, flags=["--require-auth", "--bcrypt-cost", "4", "--reactors", "1", "--home-connections", "0",
+                                                "--election-timeout", "1500ms", *flags])
         self.first, self.tls = self.members[0], self.directory / "tls"
         self.members[1].etcd = self.members[1].etcd.replace("127.0.0.1", "127.0.0.2")
         names = ["zookeeper_metrics", "dns", *((kind, space) for kind in ("own", "zookeeper", "consul") for space in SPACES)]

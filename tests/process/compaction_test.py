@@ -44,7 +44,7 @@ def quota_bytes(cluster, space, member):
 
 
 def physical_compaction_returns_once_the_quota_no_longer_counts_the_history():
-    with SpacesCluster(3) as cluster:
+    with SpacesCluster(3, flags=("--election-timeout", "1500ms")) as cluster:  # An election would fail a write in flight.
         cluster.create("one", "--copies", "1")
         holder = cluster.node(cluster.nodes_of("one")[0])
         stranger = next(member for member in cluster.members if member is not holder)
