@@ -57,6 +57,21 @@ def bench(member, words):
     return subprocess.Popen([QUORATE, "bench", *words.split(), "--endpoints", member.etcd], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
+def run_short_load(member, words):
+    """Runs a load until an operation succeeds. A stall can outlast the whole measurement, which then counts no operation."""
+    def has_operations():
+        command = [QUORATE, "bench", *words.split(), "--warmup", "0", "--json", "--endpoints", member.etcd]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        if done.returncode == 0:
+            return True
+
+        assert done.stdout, done
+        report = json.loads(done.stdout)
+        assert (report["ops"], report["wrong"], report["errors"]) == (0, 0, {}), done
+        return False
+    wait_for(f"an operation of {words}", has_operations)
+
+
 def status_metrics_and_log_cover_all_threads():
     with Cluster(1, flags=FLAGS) as cluster:
         member = cluster.members[0]
@@ -65,7 +80,7 @@ def status_metrics_and_log_cover_all_threads():
             connection.request("GET", "/metrics")
             assert b"\nquorate_etcd_connections 4\n" in connection.getresponse().read()
         for load in ("put --conns 8 --inflight 8", "get --conns 8 --keys 100", "watch --watches 300 --conns 6"):
-            assert bench(member, f"{load} --seconds 0.3 --warmup 0").wait() == 0, load
+            run_short_load(member, f"{load} --seconds 0.3")
         wait_for("a worker thread's busy time", lambda: member.metric('quorate_reactor_busy_seconds_total{reactor="edge-3"}') > 0.001)
         assert [reactor["name"] for reactor in member.status()["reactors"]] == THREAD_LABELS
         assert "worker threads (--reactors): 3" in member.log_text()
@@ -205,7 +220,7 @@ def short_lived_connections_leak_no_calls_watchers_or_sockets():
         before = wait_for("its sockets", sockets)
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(visit, range(3000)))
-        assert bench(member, "watch --watches 900 --seconds 0.1 --warmup 0").wait() == 0
+        run_short_load(member, "watch --watches 900 --seconds 0.1")
         for name in ("quorate_etcd_connections", "quorate_etcd_calls", "quorate_etcd_output_bytes", "etcd_debugging_mvcc_watcher_total"):
             wait_for(f"{name} to be 0", lambda: member.metric(name) == 0)
         wait_for("its sockets to be closed", lambda: sockets() <= before)
@@ -225,7 +240,7 @@ def tls_handshakes_run_on_workers_and_every_worker_reloads_the_certificate():
 
 
 def sigterm_under_load_transfers_leadership_and_closes_every_connection():
-    with Cluster(3, flags=FLAGS) as cluster:
+    with Cluster(3, flags=(*FLAGS, "--election-timeout", "1500ms")) as cluster:  # An election would fail a write of the fill.
         leader = cluster.leader()
         connections = on_every_reactor(leader)
         for connection in connections:

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 
 from harness.certificates import Ca
-from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import ETCDCTL, PATIENCE_SECONDS, PATIENT_ETCDCTL, QUORATE, Cluster, free_ports, run, wait_for
 
 IDLE_BYTES_MAX = 64 << 10
 GROWTH_BYTES_MAX = 64 << 20
@@ -48,7 +48,7 @@ def command(*arguments):
 
 
 def etcdctl(member, tls_flags, *arguments):
-    return command(ETCDCTL, "--endpoints", f"https://{member.etcd}", "--dial-timeout=2s", "--command-timeout=4s", *tls_flags, *arguments)
+    return command(ETCDCTL, "--endpoints", f"https://{member.etcd}", *PATIENT_ETCDCTL, *tls_flags, *arguments)
 
 
 def refused(member, tls_flags):
@@ -58,6 +58,17 @@ def refused(member, tls_flags):
 
 def ready(member, tls_flags):
     wait_for(f"{member.name} to serve", lambda: etcdctl(member, tls_flags, "endpoint", "health").returncode == 0)
+
+
+def first_event_with_curl(member, *flags):
+    """Watches the key "k" from its first revision. Returns the first response that has events, or curl's error."""
+    request = '{"create_request":{"key":"aw==","start_revision":"1"}}'
+    words = ["curl", "-sS", "--no-buffer", "--max-time", str(PATIENCE_SECONDS), *flags, f"https://{member.etcd}/v3/watch", "-d", request]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as curl:
+        try:
+            return next((line for line in curl.stdout if '"events"' in line or line.startswith("curl:")), "")
+        finally:
+            curl.kill()
 
 
 def lone(flags):
@@ -86,8 +97,8 @@ def etcdctl_and_curl_speak_tls():
             assert "etcd_server_has_leader 1" in ask("/metrics").stdout
             put = ask("/v3/kv/put", "-d", '{"key":"aw==","value":"dg=="}')
             assert "revision" in put.stdout, put.stdout + put.stderr
-            watched = ask("/v3/watch", "-m", "1", "-d", '{"create_request":{"key":"aw==","start_revision":"1"}}')
-            assert '"value":"dg=="' in watched.stdout, watched.stdout + watched.stderr
+            watched = first_event_with_curl(member, version, "--cacert", tls.ca.file)
+            assert '"value":"dg=="' in watched, watched
         plain = command("curl", "-sS", f"http://{member.etcd}/health")
         assert "Client sent an HTTP request to an HTTPS server" in plain.stdout, plain.stdout + plain.stderr
         old = command("curl", "-sS", "--tls-max", "1.1", "--cacert", tls.ca.file, f"https://{member.etcd}/health")
@@ -126,7 +137,8 @@ def the_certificates_of_kubernetes_documentation_make_a_cluster():
     tls.ca.issue("root", "client", usage=usage)
     with Cluster(3, start=False, flags=[*tls.peers(), *tls.serve(mutual=True)]) as cluster:
         members = [member.start() for member in cluster.members]
-        ready(members[2], tls.show())
+        for member in members:
+            ready(member, tls.show())
         assert etcdctl(members[0], tls.show(), "put", "k", "v").stdout == "OK\n"
         done = command(QUORATE, "kv", "get", "k", "--endpoints", members[1].etcd, *tls.show())
         assert done.returncode == 0 and "v" in done.stdout, done.stderr
@@ -167,7 +179,7 @@ def our_commands_speak_tls():
         assert quorate("kv", "put", "a", "b", "--endpoints", member.etcd, *show).returncode == 0
         got = quorate("kv", "get", "a", "--endpoints", f"https://{member.etcd}", *show)
         assert "b" in got.stdout, got.stdout + got.stderr
-        bench = quorate("bench", "put", "--endpoints", f"https://{member.etcd}", "--conns", "4", "--seconds", "1", *show)
+        bench = quorate("bench", "put", "--endpoints", f"https://{member.etcd}", "--conns", "4", "--operations", "1000", *show)
         assert bench.returncode == 0, bench.stdout + bench.stderr
         bare = quorate("kv", "get", "a", "--endpoints", f"https://{member.etcd}", *tls.show(client=False))
         assert bare.returncode == 2 and "wants a certificate" in bare.stderr, bare.stderr
@@ -457,4 +469,5 @@ if __name__ == "__main__":
          revoked_certificates_are_refused_on_zookeepers_port,
          certificate_and_ca_are_replaced_while_serving, an_idle_connection_costs_little_and_one_that_never_shakes_hands_is_closed,
          members_speak_mutual_tls_and_outlive_their_leader, a_member_of_a_foreign_ca_and_one_without_tls_are_refused,
-         certificates_are_made_where_none_are_given, a_member_of_another_name_is_refused, a_newcomer_joins_over_tls, what_does_not_make_sense_is_refused_at_the_start])
+         certificates_are_made_where_none_are_given, a_member_of_another_name_is_refused, a_newcomer_joins_over_tls,
+         what_does_not_make_sense_is_refused_at_the_start])
