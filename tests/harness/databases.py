@@ -8,6 +8,7 @@ import signal
 import subprocess
 
 from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, wait_for
+from harness.processes import children_of, is_alive
 
 PGBOUNCER = ROOT / "build/pgbouncer/usr/sbin/pgbouncer"
 MYSQL = ROOT / "build/mysql/bin/mysqld"  # tools/install-packages frameworks
@@ -19,12 +20,6 @@ def missing():
     """Returns a description of the missing software, or None if both databases are installed."""
     postgres = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     return None if postgres and shutil.which("mariadbd", path="/usr/sbin:/usr/bin") else "PostgreSQL or MariaDB"
-
-
-def is_alive(process):
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        return "zombie" not in pathlib.Path(f"/proc/{process}/status").read_text()
-    return False
 
 
 class Database:
@@ -47,7 +42,7 @@ class Database:
         first = self.process.pid
         os.kill(first, signal.SIGSTOP)  # A stopped parent cannot start or reap children while they are listed.
         os.waitid(os.P_PID, first, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-        processes = [*map(int, pathlib.Path(f"/proc/{first}/task/{first}/children").read_text().split()), first]
+        processes = [*children_of(first), first]
         for process in processes:
             os.kill(process, signum)
         return processes

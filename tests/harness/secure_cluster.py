@@ -15,6 +15,7 @@ import sys
 import tempfile
 
 from harness.cluster import PATIENCE_SECONDS, QUORATE, CommandFailed, free_ports, wait_for
+from harness.processes import children_of, is_alive
 
 PORTS_PER_NODE = 4
 
@@ -82,8 +83,11 @@ class SecureNode:
         return self.process is not None and self.process.poll() is None
 
     def kill(self, how=signal.SIGKILL):
+        """Also waits for the process that takes the backups. It ends a moment after the node, and may write files until then."""
+        children = children_of(self.process.pid) if self.is_running() else []
         self.process.send_signal(how)
         self.process.wait(timeout=PATIENCE_SECONDS)
+        wait_for(f"the children of {self.name} to end", lambda: not any(map(is_alive, children)))
 
     def run(self, *arguments, check=True):
         """Runs a command as root on this machine."""

@@ -13,8 +13,9 @@ import sys
 import unittest.mock
 import urllib.request
 
-from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 from harness.crashes import expect_problem
+from harness.processes import children_of, is_alive
 
 PROBLEM_METRIC = 'quorate_transactions_trouble{database="orders"}'
 FAILING_METRIC = "quorate_transactions_drivers_failing"
@@ -22,15 +23,15 @@ FAILING_METRIC = "quorate_transactions_drivers_failing"
 
 def driver_of(member):
     """Returns the pid of the member's quorate-drivers process once recovery is running, and None before that."""
-    children = pathlib.Path(f"/proc/{member.process.pid}/task/{member.process.pid}/children").read_text().split()
-    return int(children[0]) if children and member.metric("quorate_transactions_recovery") else None
+    children = children_of(member.process.pid)
+    return children[0] if children and member.metric("quorate_transactions_recovery") else None
 
 
-def start_with_unreachable_database(cluster):
+def start_with_unreachable_database(cluster, *flags):
     (member,), (closed_port,) = cluster.members, free_ports(1)
     databases = cluster.directory / "databases.toml"
     databases.write_text(f'[orders]\nkind = "postgresql"\nhost = "127.0.0.1"\nport = {closed_port}\nuser = "shop"\ndatabase = "shop"\n')
-    return member.start("--databases", str(databases))
+    return member.start("--databases", str(databases), *flags)
 
 
 def doctor_warns(member, message):
@@ -46,6 +47,24 @@ def a_killed_driver_process_is_restarted():
         wait_for("the database that does not answer to be named", lambda: member.metric(PROBLEM_METRIC))
         os.kill(first, signal.SIGKILL)
         wait_for("another one", lambda: driver_of(member) not in (None, first))
+
+
+def commands_of_children(member):
+    """Returns the command of each child by its pid. A child shows its parent's command until it has started its own."""
+    commands = {child: pathlib.Path(f"/proc/{child}/cmdline").read_text().split("\0")[:-1] for child in children_of(member.process.pid)}
+    return {child: command for child, command in commands.items() if command and "serve" not in command}
+
+
+def children_end_with_a_killed_member_even_if_they_have_not_started_yet():
+    with Cluster(1, start=False) as cluster:
+        member = start_with_unreachable_database(cluster, "--backup-dir", str(cluster.directory / "backups"))
+        wait_for("the processes for recovery and backups", lambda: len(commands_of_children(member)) == 2)
+        commands = commands_of_children(member)
+        member.kill()
+        wait_for("the children to end", lambda: not any(map(is_alive, commands)))
+
+        for command in commands.values():  # A child whose member dies during its start has another parent too.
+            subprocess.run(command, check=True, timeout=PATIENCE_SECONDS)
 
 
 def an_unreachable_and_an_unknown_database_are_findings():
@@ -83,5 +102,6 @@ if __name__ == "__main__":
     if not pathlib.Path(QUORATE).with_name("quorate-drivers").exists():
         print("skipped: there is no quorate-drivers")
         sys.exit(77)
-    run([a_killed_driver_process_is_restarted, an_unreachable_and_an_unknown_database_are_findings,
-         an_abandoned_transaction_is_a_finding_where_no_recovery_runs, drivers_that_are_missing_or_exit_are_a_finding])
+    run([a_killed_driver_process_is_restarted, children_end_with_a_killed_member_even_if_they_have_not_started_yet,
+         an_unreachable_and_an_unknown_database_are_findings, an_abandoned_transaction_is_a_finding_where_no_recovery_runs,
+         drivers_that_are_missing_or_exit_are_a_finding])

@@ -3,7 +3,6 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -21,6 +20,7 @@
 #include "base/crash/crash_report.h"
 #include "base/text.h"
 #include "cli/common/action.h"
+#include "env/posix/parent_exit.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/interrupt.h"
 
@@ -167,8 +167,7 @@ void LocalCluster::Spawn(LocalNode* node) const {
 
   node->pid = ::fork();
   if (node->pid != 0) return;
-  ::prctl(PR_SET_PDEATHSIG, options_.disposable ? SIGKILL : SIGTERM);
-  if (::getppid() != parent) ::_exit(0);
+  if (!env::SignalOnParentExit(parent, options_.disposable ? SIGKILL : SIGTERM)) ::_exit(0);
   ::setpgid(0, 0);  // Ctrl-C then reaches only the parent, which stops the nodes.
   const int log = ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (log >= 0) {

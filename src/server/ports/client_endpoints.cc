@@ -1,5 +1,7 @@
 #include "server/ports/client_endpoints.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <utility>
@@ -110,8 +112,8 @@ void ClientEndpoints::StartBackups() {
   const BackupSchedule& plan = config_.backups;
   backups_.emplace(executor_,
                    ChildProcess::Options{
-                       .command = {OwnExecutablePath(), "snapshot", "save", "--for-node", "--all-spaces", "--data-dir",
-                                   config_.data_dir, "--to", plan.directory, "--every",
+                       .command = {OwnExecutablePath(), "snapshot", "save", "--for-node", std::to_string(::getpid()),
+                                   "--all-spaces", "--data-dir", config_.data_dir, "--to", plan.directory, "--every",
                                    std::to_string(plan.interval_seconds), "--keep", std::to_string(plan.keep_count),
                                    "--max-size", std::to_string(plan.bytes_max), "--keep-deleted", "7d"},
                        .name = "quorate snapshot save",

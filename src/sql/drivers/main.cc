@@ -1,7 +1,6 @@
 // The `quorate-drivers` executable contains all commands that need the PostgreSQL and MariaDB client libraries, so that
 // the main executable does not depend on them. `quorate dtx` and `quorate serve --databases` start it.
 #include <signal.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -15,6 +14,7 @@
 #include "base/crash/crash_report.h"
 #include "base/version.h"
 #include "client/etcd_client.h"
+#include "env/posix/parent_exit.h"
 #include "env/posix/tls_context.h"
 #include "sql/drivers/recovery_runner.h"
 #include "sql/drivers/step_runner.h"
@@ -36,7 +36,7 @@ struct Arguments {
   std::string key;
   std::string steps_file;
   std::string name;
-  bool with_parent = false;
+  pid_t parent = 0;
   bool all_spaces = false;
   double limit_seconds = 30;
   RunOptions run;
@@ -93,7 +93,7 @@ int Main(int argc, char** argv) {
   recover->add_flag("--all-spaces", arguments.all_spaces, "recover the transactions of every space")->group("");
   recover->add_option("--name", arguments.name, "name that identifies this recovery process (default: the host name)");
   // Used by `quorate serve --databases`, which cannot stop this process if it is killed itself.
-  recover->add_flag("--with-parent", arguments.with_parent, "exit when the parent process exits")->group("");
+  recover->add_option("--with-parent", arguments.parent, "exit when this parent process exits")->group("");
   CLI::App* const run = app.add_subcommand("run", "Run the steps in a file as one atomic transaction.");
   add_common_options(run);
   run->add_option("FILE", arguments.steps_file, "file of steps")->required();
@@ -119,11 +119,7 @@ int Main(int argc, char** argv) {
     return RunSteps(*store, *databases, *steps, arguments.run);
   }
   for (const int signal : {SIGTERM, SIGINT}) ::signal(signal, [](int) { g_stop = true; });
-  if (arguments.with_parent) {
-    const pid_t parent = getppid();
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
-    if (getppid() != parent) return 0;  // The parent exited before prctl.
-  }
+  if (arguments.parent != 0 && !env::SignalOnParentExit(arguments.parent, SIGTERM)) return 0;
   RunRecovery(*store, arguments.name.empty() ? HostName() : arguments.name, *databases, arguments.all_spaces, g_stop);
   return 0;
 }

@@ -12,11 +12,12 @@ std::string DriversExecutablePath() {
 }
 
 ChildProcess::Options DriversProcessOptions(const std::vector<std::string>& arguments) {
-  ChildProcess::Options options{.command = {DriversExecutablePath(), "recover", "--with-parent"},
-                                .name = "quorate-drivers",
-                                .topic = "databases",
-                                .consequence = "abandoned transactions are not resolved",
-                                .note_if_missing = " (it is a separate package)"};
+  ChildProcess::Options options{
+      .command = {DriversExecutablePath(), "recover", "--with-parent", std::to_string(getpid())},
+      .name = "quorate-drivers",
+      .topic = "databases",
+      .consequence = "abandoned transactions are not resolved",
+      .note_if_missing = " (it is a separate package)"};
   options.command.insert(options.command.end(), arguments.begin(), arguments.end());
   return options;
 }

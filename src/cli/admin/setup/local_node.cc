@@ -1,7 +1,6 @@
 #include "cli/admin/setup/local_node.h"
 
 #include <grp.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "env/posix/parent_exit.h"
 #include "env/posix/pem_file.h"
 #include "node/process/child_process.h"
 #include "toolkit/blocking_http.h"
@@ -95,8 +95,8 @@ Status LocalNode::Spawn(std::vector<std::string> command, std::optional<Account>
   ::dup2(::fileno(log_.get()), STDOUT_FILENO);
   ::dup2(::fileno(log_.get()), STDERR_FILENO);
   // A change of the user clears the signal, so that comes first.
-  const bool is_ready = (!account || SwitchTo(*account)) && ::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0;
-  if (is_ready && ::getppid() == parent) ::execve(arguments[0], arguments.data(), variables.data());
+  const bool is_ready = (!account || SwitchTo(*account)) && env::SignalOnParentExit(parent, SIGKILL);
+  if (is_ready) ::execve(arguments[0], arguments.data(), variables.data());
   std::perror(arguments[0]);
   ::_exit(kExitCouldNotRun);
 }

@@ -1,6 +1,5 @@
 #include "cli/admin/snapshot/backup_folder.h"
 
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -24,6 +23,7 @@
 #include "cli/common/incoming_file.h"
 #include "coord/space/rows.h"
 #include "env/posix/asio_executor.h"
+#include "env/posix/parent_exit.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
 #include "store/engine.h"
@@ -270,10 +270,8 @@ std::chrono::nanoseconds TimeUntilNextBackup(const BackupPlan& plan) {
 int SaveBackups(const BackupPlan& plan, const std::function<int(const std::string& file)>& save,
                 const std::function<void(const std::string& file)>& confirm) {
   CatchInterrupts();
-  if (plan.is_for_node) {
-    const pid_t parent = ::getppid();
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (::getppid() != parent) return kExitGood;
+  if (plan.node_process != 0) {
+    if (!env::SignalOnParentExit(plan.node_process, SIGKILL)) return kExitGood;
     SleepUntil(std::chrono::steady_clock::now() + TimeUntilNextBackup(plan));
   }
 

@@ -14,6 +14,8 @@
 // in `pending` until the next one is saved, so that a recent backup exists while the retries cannot fill the disk.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -31,9 +33,9 @@ struct BackupPlan {
   std::int64_t program_timeout_seconds = 3'600;
   std::uint64_t bytes_max =
       0;  // Lowers `keep_count`, down to one, if the backups are larger together. Zero means never.
-  // The process ends with its parent, and continues the schedule of the backups that are in the folder. A node that
-  // restarts often would otherwise displace its older backups.
-  bool is_for_node = false;
+  // The node that has started this process, or zero. The process then ends with the node, and continues the schedule of
+  // the backups that are in the folder. A node that restarts often would otherwise displace its older backups.
+  pid_t node_process = 0;
 };
 
 // Calls `save` to write each backup, and removes old backups after each success. Both `save` and SaveBackups return an

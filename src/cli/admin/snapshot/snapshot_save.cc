@@ -324,7 +324,7 @@ void AddSnapshotSave(CLI::App& snapshot, Action* action, const std::vector<std::
   save->add_option("--max-size", saving->plan.bytes_max,
                    "keep fewer snapshots if together they exceed this size; the newest is always kept")
       ->needs(keep);
-  save->add_flag("--for-node", saving->plan.is_for_node)->group("");
+  save->add_option("--for-node", saving->plan.node_process)->group("");
   save->add_option("--keep-deleted", saving->plan.keep_deleted_seconds,
                    "delete the last backup of a deleted space once it is this old, like 30d (default: keep it)")
       ->check(CLI::Range(0, 3'660 * 86'400))
