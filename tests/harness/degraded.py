@@ -199,9 +199,13 @@ class LiveSessions:
 
 def check_abandoned_sessions_expire(cluster, at):
     """Begins a lease and a ZooKeeper session in each space, never renews them, and waits for their keys to go."""
+    def put_leased_key(space):
+        """Each attempt has a lease of its own, because the lease of a failed attempt soon expires."""
+        lease = cluster.call("lease/grant", {"TTL": 2}, space, at)["ID"]
+        return cluster.call("kv/put", {"key": b64("abandoned"), "lease": lease}, space, at)
+
     for space in SPACES:
-        lease = wait_for("a lease", lambda: cluster.call("lease/grant", {"TTL": 2}, space, at))["ID"]
-        wait_for("a leased key", lambda: cluster.call("kv/put", {"key": b64("abandoned"), "lease": lease}, space, at))
+        wait_for("a leased key", lambda: put_leased_key(space))
         with connect_zookeeper(cluster.zookeeper_address(at, space), timeout_ms=4000) as session:
             session.ok(zk.create("/abandoned", b"", zk.OPEN, zk.EPHEMERAL))
     for space in SPACES:

@@ -112,3 +112,8 @@ class Watch:
     def close(self):
         self.answers.cancel()
         self.requests.put(None)
+
+
+def open_watch(client, **fields):
+    """Returns a Watch that requires a leader. A node refuses it until the node has heard of a leader that other nodes may already know."""
+    return wait_for("a watch", lambda: Watch(client, **fields))

@@ -16,7 +16,7 @@ from harness.consul import api as consul
 from harness.degraded import (SPACE, SPACES, FaultyCluster, LiveSessions, call_consul, check_abandoned_sessions_expire, connect_zookeeper,
                               fill_disk, freeze_volume, gateway, hang_flushes, hang_syncs, http)
 from harness.sites import SitesCluster
-from harness.space_client import WITH_WORKERS, SpaceClient, Watch, refused
+from harness.space_client import WITH_WORKERS, SpaceClient, Watch, open_watch, refused
 from harness.spaces import b64
 from harness.zookeeper import wire as zk
 
@@ -30,9 +30,9 @@ class AttachedClients:
 
     def __init__(self, cluster, member):
         self.cluster, self.member = cluster, member
-        self.watch_with_leader = Watch(SpaceClient(member.etcd), key=b"k")
+        self.watch_with_leader = open_watch(SpaceClient(member.etcd), key=b"k")
         self.plain_watch = Watch(SpaceClient(member.etcd), needs_leader=False, key=b"k")
-        self.space_watch = Watch(SpaceClient(member.etcd, SPACE), key=b"k")
+        self.space_watch = open_watch(SpaceClient(member.etcd, SPACE), key=b"k")
         self.zookeeper = [connect_zookeeper(cluster.zookeeper_address(member, space)) for space in SPACES]
         call_consul(member.consul, "PUT", "kv/k", "v")
         index = call_consul(member.consul, "GET", "kv/k").index
@@ -145,7 +145,7 @@ def a_really_full_file_system_moves_the_leaderships_and_clients_until_space_is_f
 def nothing_moves(cluster, leader, fault_seconds, heal):
     """Keeps the fault that the body begins up for that long. Checks that it moves no leader and sends no client away."""
     terms = cluster.terms(leader)
-    watch = Watch(SpaceClient(leader.etcd), key=b"k")
+    watch = open_watch(SpaceClient(leader.etcd), key=b"k")
     yield
     end = time.monotonic() + fault_seconds
     while time.monotonic() < end:
@@ -217,7 +217,7 @@ def nodes_without_a_replica_leave_degraded_nodes_which_get_no_new_replica():
         cluster.put(SPACE, "k", "before", forwarder)
         cluster.quorate("space", "create", "alone", "--copies", "1", "--on", "n5")
         cluster.put("alone", "k", "only here", other_victim)
-        watch = Watch(SpaceClient(forwarder.etcd, SPACE), key=b"k")
+        watch = open_watch(SpaceClient(forwarder.etcd, SPACE), key=b"k")
         for member in (victim, other_victim):
             hang_syncs(member)
         cluster.wait_until_aside(victim, other_victim)
@@ -326,7 +326,7 @@ def commands_with_a_user_leave_a_degraded_first_endpoint():
 def a_standby_that_is_cut_off_forgets_its_leader():
     with SitesCluster("aaa", flags=("--zookeeper", "readonlymode.enabled=true")) as cluster:
         standby = cluster.add("b", "standby")
-        watch = Watch(SpaceClient(standby.etcd), key=b"k")
+        watch = open_watch(SpaceClient(standby.etcd), key=b"k")
         call_consul(standby.consul, "PUT", "kv/k", "v")
         for member in cluster.in_zone("a")[1:]:
             member.process.send_signal(signal.SIGSTOP)
