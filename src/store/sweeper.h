@@ -2,8 +2,8 @@
 //
 // It counts the live and the dead bytes of each stripe. Adjacent stripes form a part, which ends with its region or
 // when it is large enough. Once at least half of a part is dead, Sweeper deletes all its dead rows in one batch, and
-// the engine rewrites its files in one pass. So the files hold at most twice the retained history, and about as much is
-// rewritten as has died.
+// the engine rewrites its files in one pass. So the files hold at most twice the retained history, apart from those
+// that the engine has yet to rewrite. About as much is rewritten as has died.
 //
 // A timeline has one, for all its models. Not thread-safe: use it on the engine's executor. Only Load and AddLive may
 // run on the thread that opens the timeline.
