@@ -430,6 +430,25 @@ TEST(ClientLibrary, LeaseIsRenewedUntilServerReportsItExpired) {
   EXPECT_EQ(server.Run([&] { return renewals; }), 3);
 }
 
+TEST(ClientLibrary, KeptLeaseIsGrantedByNextMemberIfMemberFailsDuringGrant) {
+  FakeMember dying;
+  net::TestServer first(&dying);
+  FakeMember other;
+  etcdserverpb::LeaseGrantResponse granted;
+  granted.set_id(5);
+  granted.set_ttl(600);
+  other.AlwaysRespond(client::path::kLeaseGrant, granted);
+  other.AlwaysRespond(client::path::kLeaseRevoke, etcdserverpb::LeaseRevokeResponse());
+  net::TestServer second(&other);
+  Client client(first.address() + "," + second.address(), {.timeout = kLongTimeout});
+
+  std::future<Reply<Lease>> lease = client.Async(KeepLease{600s});
+  ASSERT_TRUE(first.Eventually([&] { return dying.request_counts.contains(client::path::kLeaseGrant); }));
+  first.Run([&] { first.listener().Close(); });
+
+  EXPECT_EQ(lease.get().value().id(), 5);
+}
+
 TEST(ClientLibrary, DestroyingLeaseOrClientRevokesLeases) {
   FakeMember member;
   etcdserverpb::LeaseGrantResponse granted;

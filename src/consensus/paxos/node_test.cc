@@ -471,6 +471,18 @@ TEST_F(PaxosNodeTest, BacklogIsSplitByMessageSize) {
   EXPECT_EQ(sizes, "121");
 }
 
+TEST_F(PaxosNodeTest, ValueIsCopiedOnceForAllAcceptors) {
+  Lead(1).Answer(3, kOwn, 1);
+  one_->Answer(2, kOwn, 1);
+  one_->Propose(std::string(1'000, 'v'));
+
+  // A decoded payload points into the buffer of its message.
+  const Bytes to_two = To<Phase2a>(2).value().entries.back().payload;
+  const Bytes to_three = To<Phase2a>(3).value().entries.back().payload;
+  EXPECT_EQ(to_two.size(), 1'000u);
+  EXPECT_EQ(static_cast<const void*>(to_two.data()), static_cast<const void*>(to_three.data()));
+}
+
 TEST_F(PaxosNodeTest, ColdEntriesAreLoadedOnceAndSentWithinTheWindow) {
   options_.log_cache_bytes = 0;
   options_.message_bytes_max = options_.inflight_bytes_max = 2;

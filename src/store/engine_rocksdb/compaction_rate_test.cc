@@ -1,6 +1,12 @@
 #include "store/engine_rocksdb/compaction_rate.h"
 
 #include <gtest/gtest.h>
+#include <rocksdb/rate_limiter.h>
+
+#include <random>
+
+#include "store/engine_rocksdb/incoming_files.h"
+#include "store/engine_rocksdb/rocks_engine_testing.h"
 
 namespace quorate::store {
 namespace {
@@ -32,6 +38,25 @@ TEST(CompactionRateTest, LimitReturnsToItsMinimumAfterTheLoad) {
   std::uint64_t now_ns = 0;
   IngestSteadily(rate, 10 * kRateMin, &now_ns);
   EXPECT_EQ(IngestSteadily(rate, kRateMin / 100, &now_ns), kRateMin);
+}
+
+TEST(CompactionRateTest, IngestionRaisesTheLimitOfRocksDb) {
+  const TemporaryDirectory directory;
+  RocksOptions options;
+  options.directory = directory.keyspace();
+  options.compaction_bytes_per_second = 100'000;
+  const std::unique_ptr<RocksFiles> files = *RocksFiles::Open(options);
+  std::string incompressible(1'000'000, '\0');
+  std::mt19937 random(1);
+  std::ranges::generate(incompressible, [&random] { return static_cast<char>(random()); });
+
+  IncomingFiles incoming(*files);
+  incoming.TurnTo(RowPrefix(GroupId(1), 1));
+  const Bytes value(incompressible);
+  incoming.Add(Table::kValue, "row", &value);
+  ASSERT_TRUE(incoming.TakeIn().ok());
+
+  EXPECT_GT(files->options().rate_limiter->GetBytesPerSecond(), 500'000);
 }
 
 }  // namespace
