@@ -20,7 +20,7 @@
 #include "base/crash/crash_report.h"
 #include "base/text.h"
 #include "cli/common/action.h"
-#include "env/posix/parent_exit.h"
+#include "node/process/parent_exit.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/interrupt.h"
 
@@ -167,7 +167,7 @@ void LocalCluster::Spawn(LocalNode* node) const {
 
   node->pid = ::fork();
   if (node->pid != 0) return;
-  if (!env::SignalOnParentExit(parent, options_.disposable ? SIGKILL : SIGTERM)) ::_exit(0);
+  if (!server::SignalOnParentExit(parent, options_.disposable ? SIGKILL : SIGTERM)) ::_exit(0);
   ::setpgid(0, 0);  // Ctrl-C then reaches only the parent, which stops the nodes.
   const int log = ::open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (log >= 0) {

@@ -14,8 +14,8 @@
 #include "base/crash/crash_report.h"
 #include "base/version.h"
 #include "client/etcd_client.h"
-#include "env/posix/parent_exit.h"
 #include "env/posix/tls_context.h"
+#include "node/process/parent_exit.h"
 #include "sql/drivers/recovery_runner.h"
 #include "sql/drivers/step_runner.h"
 #include "sql/steps/config_files.h"
@@ -119,7 +119,7 @@ int Main(int argc, char** argv) {
     return RunSteps(*store, *databases, *steps, arguments.run);
   }
   for (const int signal : {SIGTERM, SIGINT}) ::signal(signal, [](int) { g_stop = true; });
-  if (arguments.parent != 0 && !env::SignalOnParentExit(arguments.parent, SIGTERM)) return 0;
+  if (arguments.parent != 0 && !server::SignalOnParentExit(arguments.parent, SIGTERM)) return 0;
   RunRecovery(*store, arguments.name.empty() ? HostName() : arguments.name, *databases, arguments.all_spaces, g_stop);
   return 0;
 }

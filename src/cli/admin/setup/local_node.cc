@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "env/posix/parent_exit.h"
 #include "env/posix/pem_file.h"
 #include "node/process/child_process.h"
+#include "node/process/parent_exit.h"
 #include "toolkit/blocking_http.h"
 
 namespace quorate::cli::setup {
@@ -95,7 +95,7 @@ Status LocalNode::Spawn(std::vector<std::string> command, std::optional<Account>
   ::dup2(::fileno(log_.get()), STDOUT_FILENO);
   ::dup2(::fileno(log_.get()), STDERR_FILENO);
   // A change of the user clears the signal, so that comes first.
-  const bool is_ready = (!account || SwitchTo(*account)) && env::SignalOnParentExit(parent, SIGKILL);
+  const bool is_ready = (!account || SwitchTo(*account)) && server::SignalOnParentExit(parent, SIGKILL);
   if (is_ready) ::execve(arguments[0], arguments.data(), variables.data());
   std::perror(arguments[0]);
   ::_exit(kExitCouldNotRun);

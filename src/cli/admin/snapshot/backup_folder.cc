@@ -23,9 +23,9 @@
 #include "cli/common/incoming_file.h"
 #include "coord/space/rows.h"
 #include "env/posix/asio_executor.h"
-#include "env/posix/parent_exit.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/posix_disk.h"
+#include "node/process/parent_exit.h"
 #include "store/engine.h"
 #include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
@@ -271,7 +271,7 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
                 const std::function<void(const std::string& file)>& confirm) {
   CatchInterrupts();
   if (plan.node_process != 0) {
-    if (!env::SignalOnParentExit(plan.node_process, SIGKILL)) return kExitGood;
+    if (!server::SignalOnParentExit(plan.node_process, SIGKILL)) return kExitGood;
     SleepUntil(std::chrono::steady_clock::now() + TimeUntilNextBackup(plan));
   }
 

@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "client/boot_time.h"
-#include "env/posix/parent_exit.h"
+#include "node/process/parent_exit.h"
 
 namespace quorate::cli {
 namespace {
@@ -65,7 +65,7 @@ pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
   const pid_t supervisor = ::getpid();
   const pid_t pid = ::fork();
   if (pid > 0) return pid;
-  if (pid == 0 && env::SignalOnParentExit(supervisor, SIGKILL)) {
+  if (pid == 0 && server::SignalOnParentExit(supervisor, SIGKILL)) {
     ::sigprocmask(SIG_SETMASK, &mask, nullptr);
     std::vector<char*> argv(command.size() + 1);
     std::transform(command.begin(), command.end(), argv.begin(), [](std::string& arg) { return arg.data(); });

@@ -5,7 +5,7 @@
 #include <sys/types.h>
 #include <unistd.h>
 
-namespace quorate::env {
+namespace quorate::server {
 
 // Asks the kernel to send `signal` to this process when the thread that started it exits. Returns false if the parent
 // has already exited, in which case the caller must exit too. It is safe to call between fork and exec.
@@ -15,4 +15,4 @@ namespace quorate::env {
   return ::prctl(PR_SET_PDEATHSIG, signal) == 0 && ::getppid() == parent;
 }
 
-}  // namespace quorate::env
+}  // namespace quorate::server
