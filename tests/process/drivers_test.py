@@ -55,7 +55,7 @@ def commands_of_children(member):
     return {child: command for child, command in commands.items() if command and "serve" not in command}
 
 
-def children_end_with_a_killed_member_even_if_they_have_not_started_yet():
+def children_end_with_their_member_and_do_not_run_under_another_parent():
     with Cluster(1, start=False) as cluster:
         member = start_with_unreachable_database(cluster, "--backup-dir", str(cluster.directory / "backups"))
         wait_for("the processes for recovery and backups", lambda: len(commands_of_children(member)) == 2)
@@ -63,8 +63,11 @@ def children_end_with_a_killed_member_even_if_they_have_not_started_yet():
         member.kill()
         wait_for("the children to end", lambda: not any(map(is_alive, commands)))
 
-        for command in commands.values():  # A child whose member dies during its start has another parent too.
-            subprocess.run(command, check=True, timeout=PATIENCE_SECONDS)
+        # If the member dies while a child starts, another process adopts the child. This test stands in for that process.
+        errors = {pathlib.Path(command[0]).name: subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE_SECONDS).stderr
+                  for command in commands.values()}
+        assert "the server has exited" in errors.pop("quorate-drivers")
+        assert list(errors.values()) == [""]
 
 
 def an_unreachable_and_an_unknown_database_are_findings():
@@ -102,6 +105,6 @@ if __name__ == "__main__":
     if not pathlib.Path(QUORATE).with_name("quorate-drivers").exists():
         print("skipped: there is no quorate-drivers")
         sys.exit(77)
-    run([a_killed_driver_process_is_restarted, children_end_with_a_killed_member_even_if_they_have_not_started_yet,
+    run([a_killed_driver_process_is_restarted, children_end_with_their_member_and_do_not_run_under_another_parent,
          an_unreachable_and_an_unknown_database_are_findings, an_abandoned_transaction_is_a_finding_where_no_recovery_runs,
          drivers_that_are_missing_or_exit_are_a_finding])

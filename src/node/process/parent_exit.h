@@ -7,8 +7,9 @@
 
 namespace quorate::server {
 
-// Asks the kernel to send `signal` to this process when the thread that started it exits. Returns false if the parent
-// has already exited, in which case the caller must exit too. It is safe to call between fork and exec.
+// Asks the kernel to send `signal` to this process when the thread that started it exits. Returns false if `parent`
+// is not this process's parent, usually because it has already exited, or if the kernel refuses. The caller must then
+// exit. It is safe to call between fork and exec.
 //
 // The process id in `parent` must come from the parent itself. An orphan's getppid() names the process that adopted it.
 [[nodiscard]] inline bool SignalOnParentExit(pid_t parent, int signal) {

@@ -119,7 +119,10 @@ int Main(int argc, char** argv) {
     return RunSteps(*store, *databases, *steps, arguments.run);
   }
   for (const int signal : {SIGTERM, SIGINT}) ::signal(signal, [](int) { g_stop = true; });
-  if (arguments.parent != 0 && !server::SignalOnParentExit(arguments.parent, SIGTERM)) return 0;
+  if (arguments.parent != 0 && !server::SignalOnParentExit(arguments.parent, SIGTERM)) {
+    return ExitWithError(Status::FailedPrecondition(
+        "the server has exited, or it has started this program through a script that does not use exec"));
+  }
   RunRecovery(*store, arguments.name.empty() ? HostName() : arguments.name, *databases, arguments.all_spaces, g_stop);
   return 0;
 }

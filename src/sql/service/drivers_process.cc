@@ -12,8 +12,9 @@ std::string DriversExecutablePath() {
 }
 
 ChildProcess::Options DriversProcessOptions(const std::vector<std::string>& arguments) {
+  // The drivers are a separate package, which may be upgraded later. Those of 0.9.0 accept the value only after "=".
   ChildProcess::Options options{
-      .command = {DriversExecutablePath(), "recover", "--with-parent", std::to_string(getpid())},
+      .command = {DriversExecutablePath(), "recover", "--with-parent=" + std::to_string(getpid())},
       .name = "quorate-drivers",
       .topic = "databases",
       .consequence = "abandoned transactions are not resolved",

@@ -65,7 +65,8 @@ pid_t StartChild(std::vector<std::string> command, const sigset_t& mask) {
   const pid_t supervisor = ::getpid();
   const pid_t pid = ::fork();
   if (pid > 0) return pid;
-  if (pid == 0 && server::SignalOnParentExit(supervisor, SIGKILL)) {
+  if (pid == 0) {
+    if (!server::SignalOnParentExit(supervisor, SIGKILL)) ::_exit(1);
     ::sigprocmask(SIG_SETMASK, &mask, nullptr);
     std::vector<char*> argv(command.size() + 1);
     std::transform(command.begin(), command.end(), argv.begin(), [](std::string& arg) { return arg.data(); });
