@@ -37,7 +37,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--spaces --accounts --rows --requests --operations --warmup-operations --compact-every "
      "--to-revision --until-revision --watches --writers --attempt --places --ticket --clients --locks --keep "
-     "--if-version REVISION "
+     "--if-version --for-node REVISION "
      "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "
