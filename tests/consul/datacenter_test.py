@@ -42,7 +42,7 @@ def servers_found_one_cluster_and_later_servers_join_it():
         intruder = hosts.server("intruder", encrypt=OTHER_KEY).join(a).start()
         intruder.wait_for_log("the encrypt key and datacenter")
         a.wait_for_servers(a, b, c, d)
-        assert "4 of 4 members are up" in quorate("doctor", "--data-dir", d.data_dir).stdout
+        wait_for("the doctor to see all", lambda: "4 of 4 members are up" in quorate("doctor", "--data-dir", d.data_dir).stdout)
 
 
 def client_keeps_working_after_its_only_listed_server_dies():

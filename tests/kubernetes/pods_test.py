@@ -213,7 +213,8 @@ def pods_that_guard_their_administration_still_scale_and_replace_members():
         pod = deployment.pods()[PODS[0]]
         assert pod.probe_succeeds("livenessProbe")
         assert PODS[2] in pod.execute("member", "list").stdout
-        assert "3 of 3 members" in (report := pod.execute("doctor").stdout) and NEEDS_ROOT not in report, report
+        report = wait_for("the doctor to see all", lambda: "3 of 3 members" in (text := pod.execute("doctor").stdout) and text)
+        assert NEEDS_ROOT not in report, report
         assert NEEDS_ROOT in pod.execute("space", "create", "shop").stderr
         wait_for("the job's refusal", lambda: NEEDS_ROOT in deployment.job("quorate-backup").execute().stderr)
 

@@ -67,8 +67,14 @@ def an_ensemble_without_etcd_ports_is_administered_through_its_sockets():
             assert "NOSPACE" in administer(first, "alarm", "disarm").stdout
             session.ok(zk.create("/after"))
 
-        report = json.loads(administer(first, "doctor", "--json", "--backups", cluster.directory, check=False).stdout)
-        assert "3 of 3" in report["summary"] and report["verdict"] != "critical", report
+        def healthy_report():
+            """Each member reports its own state, and one that is behind still has the alarm."""
+            found = json.loads(administer(first, "doctor", "--json", "--backups", cluster.directory, check=False).stdout)
+            if "3 of 3" not in found["summary"] or found["verdict"] == "critical":
+                raise CommandFailed(found)
+            return found
+
+        report = wait_for("a healthy cluster", healthy_report)
         commands = [fix["command"] for finding in report["findings"] for fix in finding["mend"] if "snapshot save" in fix["command"]]
         assert commands and all(command.endswith(f" --data-dir {first.data_dir}/quorate") for command in commands), report
 

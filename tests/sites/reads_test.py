@@ -74,8 +74,9 @@ def a_read_replica_serves_all_protocols_and_never_votes():
         cluster.wait_equal_hashes()
         cluster.quorate("snapshot", "save", cluster.directory / "all.snap", "--all-spaces", at=replica)
         assert "never votes" in cluster.quorate("member", "promote", replica.name, check=False).stderr
-        doctor = cluster.quorate("doctor", check=False).stdout
-        assert "learner" not in doctor and "warning" not in doctor, doctor
+        # A slow sync or a late report of a member is a warning that passes.
+        doctor = wait_for("no warning", lambda: "warning" not in (text := cluster.quorate("doctor", check=False).stdout) and text)
+        assert "learner" not in doctor, doctor
 
         # A space that names its nodes gets only the read replicas among them.
         cluster.create("near", "--on", f"n1,n2,n3,{other.name}")

@@ -244,7 +244,7 @@ def a_spaces_ca_is_required_replaced_and_restored():
             cluster.client(new_root, "get", "k")
             assert '"new-ca", until' in cluster.admin("space", "update", "k8s", "--trusted-ca-file", new_ca.file).stdout
             assert send(connection, "GET", "/version") == REFUSED and cluster.put_as(root) == REFUSED
-        assert "its own CA" not in cluster.admin("doctor", check=False).stdout
+        wait_for("the doctor to see the new CA", lambda: "its own CA" not in cluster.admin("doctor", check=False).stdout)
 
         with contextlib.closing(cluster.connect(new_root, **by_name)) as connection:
             assert send(connection, "GET", "/version") == 200
