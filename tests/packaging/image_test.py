@@ -17,6 +17,7 @@ import tarfile
 import tempfile
 import time
 
+from harness.processes import children_of
 from harness.suite import run
 from machine import SKIPPED, TIMEOUT_SECONDS, first_process, isolated
 
@@ -100,8 +101,7 @@ class Container:
         """Checks that the container's first process reaps an orphaned process."""
         first = first_process(self.process)
         subprocess.run(["nsenter", "--target", str(first), "--pid", "sh", "-c", "sleep 0.1 &"], check=True)
-        children = pathlib.Path(f"/proc/{first}/task/{first}/children")
-        wait_for("orphans to be gone", lambda: children.read_text() == "")
+        wait_for("orphans to be gone", lambda: not children_of(first))
         return self
 
     def stops_on_sigterm(self):

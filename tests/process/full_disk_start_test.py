@@ -23,6 +23,7 @@ from harness.consul.api import Connection
 from harness.crashes import expect_exit, expect_problem
 from harness.etcd.peer import ETCD
 from harness.failing_calls import put
+from harness.processes import children_of
 from harness.zookeeper import wire
 
 ENVIRONMENT = {"PATH": os.defpath, "QUORATE_PROTOCOL": PROTOCOL, **MUTANT_VARIABLES}
@@ -191,8 +192,8 @@ class Local(Serve):
 
     def stop(self, how):
         if how == signal.SIGKILL and self.process and self.process.poll() is None:
-            for node in pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split():
-                os.kill(int(node), how)
+            for node in children_of(self.process.pid):
+                os.kill(node, how)
         return super().stop(signal.SIGTERM)
 
 

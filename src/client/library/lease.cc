@@ -106,7 +106,7 @@ void client::BeginLease(Client::Core& core, const KeepLease& request, Callback<L
   const auto sent_at = steady_clock::now();
   // The request is safe to retry: the server chooses the id, and a lease that nobody learns of simply expires.
   SendWithMethod(
-      core, {path::kLeaseGrant, true}, GrantLease{request.ttl},
+      core, {.path = path::kLeaseGrant, .idempotent = true}, GrantLease{request.ttl},
       [&core, sent_at, then = std::move(then)](Reply<LeaseLife> granted) {
         if (!granted.ok()) return then(granted.error());
         const auto impl = std::make_shared<Lease::Impl>(core.shared_from_this(), granted->lease);

@@ -1,7 +1,5 @@
 #include "cli/admin/snapshot/backup_folder.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <csignal>
