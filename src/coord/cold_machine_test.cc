@@ -7,6 +7,7 @@
 
 #include "coord/kv/kv_executor.h"
 #include "coord/machine_test_util.h"
+#include "coord/read_results.h"
 
 namespace quorate::coord {
 namespace {
@@ -45,7 +46,8 @@ class ColdMachineTest : public testing::Test {
 
 TEST_F(ColdMachineTest, ARangeIsAnsweredLaterAndAtOnceWhenItIsInMemory) {
   std::optional<Result<RangeResponse>> answer;
-  m_->ReadRange({}, Keys("k1", "k2"), [&](Result<RangeResponse> response) { answer = std::move(response); });
+  m_->ReadRange({}, Keys("k1", "k2"),
+                OnRangeResponse([&](Result<RangeResponse> response) { answer = std::move(response); }));
   EXPECT_FALSE(answer.has_value());
   m_.Put("k110", "newer");
   m_.Settle();
@@ -54,7 +56,8 @@ TEST_F(ColdMachineTest, ARangeIsAnsweredLaterAndAtOnceWhenItIsInMemory) {
   EXPECT_EQ((*answer)->kvs[10].value.view(), "newer") << "as of the answer";
   EXPECT_EQ((*answer)->kvs[49].value.view(), Numbered(kLarge, 49));
   bool at_once = false;
-  m_->ReadRange({}, Keys("k110"), [&](const Result<RangeResponse>& response) { at_once = response.ok(); });
+  m_->ReadRange({}, Keys("k110"),
+                OnRangeResponse([&](const Result<RangeResponse>& response) { at_once = response.ok(); }));
   EXPECT_TRUE(at_once);
   EXPECT_EQ(m_->stats().keyspace.blocking_reads, 0u);
 }
@@ -64,12 +67,14 @@ TEST_F(ColdMachineTest, AnOldRevisionIsReadFromTheDiskUnlessItIsCompactedMeanwhi
   RangeRequest request = Keys("k101");
   request.revision = 51;
   std::string value;
-  m_->ReadRange({}, request,
-                [&](const Result<RangeResponse>& response) { value = response->kvs.at(0).value.ToString(); });
+  m_->ReadRange({}, request, OnRangeResponse([&](const Result<RangeResponse>& response) {
+                  value = response->kvs.at(0).value.ToString();
+                }));
   m_.Settle();
   EXPECT_EQ(value, Numbered(kLarge, 1));
   Status refused;
-  m_->ReadRange({}, request, [&](const Result<RangeResponse>& response) { refused = response.status(); });
+  m_->ReadRange({}, request,
+                OnRangeResponse([&](const Result<RangeResponse>& response) { refused = response.status(); }));
   EXPECT_TRUE(refused.ok());
   m_.Apply(CompactRequest{52});
   m_.Settle();
@@ -82,7 +87,7 @@ TEST_F(ColdMachineTest, ReadTransactionsCompareAndReadFromTheDisk) {
   txn.success.emplace_back(Keys("k107"));
   txn.failure.emplace_back(Keys("k108"));
   std::optional<Result<TxnResponse>> answer;
-  m_->ReadTxn({}, txn, [&](Result<TxnResponse> response) { answer = std::move(response); });
+  m_->ReadTxn({}, txn, OnTxnResponse([&](Result<TxnResponse> response) { answer = std::move(response); }));
   m_.Settle();
   ASSERT_TRUE(answer && answer->ok());
   EXPECT_TRUE((*answer)->succeeded);
@@ -203,13 +208,14 @@ TEST_F(ColdMachineTest, ACommandThatReadsTooMuchIsRefusedByEveryMemberAndBefore)
 
 TEST_F(ColdMachineTest, AnAnswerOverTheBoundIsRefusedBeforeAnythingIsReadForIt) {
   MachineOptions options = Tight();
-  options.answer_bytes_max = 10 * kLarge.size();
+  options.reads.answer_bytes_max = 10 * kLarge.size();
   MachineHarness m(options);
   for (int i = 0; i < 50; ++i) m.Put(Numbered("k", 100 + i), kLarge);
   m.Reopen();
   const auto read = [&m](RangeRequest request) {
     Status status = Status::Internal("no answer");
-    m->ReadRange({}, request, [&status](const Result<RangeResponse>& response) { status = response.status(); });
+    m->ReadRange({}, request,
+                 OnRangeResponse([&status](const Result<RangeResponse>& response) { status = response.status(); }));
     m.Settle();
     return status;
   };

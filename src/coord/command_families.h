@@ -8,7 +8,8 @@
 //    new feature level (see kFeatureLevelMax).
 // 3. commands.cc: define Execute (coord/execution.h). If the command reads or writes keys, define AddKeyAccesses
 //    (coord/plan.h). If an exceeded quota must refuse it, define AddsBytes. If it reads values, which may not be in
-//    memory, define MayReadValues, ReadBytes and Need.
+//    memory, define MayReadValues, ReadBytes and Need. If its work can grow with the state, define MayBeLong, and call
+//    SlicedTask::CountWork in its loops.
 //
 // Tests then fail until command_testing.h generates the new kind and command_test.cc has its golden bytes. The
 // simulator's independent model (sim/checkers/model.h) does not compile until it handles the kind.

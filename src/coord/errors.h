@@ -101,6 +101,13 @@ inline Status AnswerTooLarge(std::uint64_t bytes_max) {
                   "for keys only, or for a part of the range");
 }
 
+inline Status AnswerLacksMemory(std::uint64_t bytes) {
+  return Make(Reason::kAnswerTooLarge, StatusCode::kResourceExhausted,
+              "quorate: the answer needs at least " + std::to_string(bytes >> 20) +
+                  " MiB of memory, which is more than this node can spare for one space now: ask with a limit, or for "
+                  "a part of the range");
+}
+
 inline Status NoSpace() {
   return Make(Reason::kNoSpace, StatusCode::kResourceExhausted, "etcdserver: mvcc: database space exceeded");
 }

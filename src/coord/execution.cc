@@ -6,8 +6,13 @@
 namespace quorate::coord {
 
 void Execution::CommitKeys() const {
+  const bool has_writes = state.timeline->has_writes();
   std::vector<store::Event> events = state.timeline->Commit();
-  if (!events.empty()) watches.OnApplied(keys().revision(), std::move(events));
+  if (!events.empty()) {
+    watches.OnApplied(keys().revision(), std::move(events));
+  } else if (has_writes) {
+    watches.OnLargeRevision(keys().revision());
+  }
 }
 
 void Execution::GrantFreedLocks() const {

@@ -8,6 +8,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/consul/bulk_change.h"
 #include "coord/consul/change_feed.h"
@@ -31,6 +32,7 @@ namespace {
 
 constexpr int kReadAttemptsMax = 100;
 constexpr std::size_t kExpectedMax = 64;
+constexpr std::size_t kRecordsFreedAtOnceMax = 4'096;
 constexpr std::uint64_t kRetryNs = 100'000'000;  // after a read that failed
 constexpr std::uint64_t kSparingShare = 10;
 constexpr std::uint64_t kSparingPatience = 60;
@@ -42,18 +44,21 @@ Status OpenState(const MachineOptions& options, store::Engine& engine, std::uniq
   return state.status();
 }
 
-// A sorted range reads all values before it applies its limit. This reads only the values that are returned.
-// REQUIRES a request for the latest revision.
-RangeResponse ExecuteRangeKeysFirst(const store::Keyspace& keys, RangeRequest request, store::ReadSet* reads,
-                                    store::ReadBudget* budget) {
-  request.keys_only = true;
-  RangeResponse response = ExecuteRange(keys, request, reads, budget);
-  for (store::KeyValue& kv : response.kvs) {
-    if (!budget->TryConsume(keys.SizeOf(kv.key.view(), {}))) break;
-    if (std::optional<store::KeyValue> whole = keys.Get(kv.key.view(), 0, reads)) kv = *std::move(whole);
+// Marks the part of Prepare or Apply in which the task may be suspended. It does nothing outside a SlicedTask.
+class LongEntryScope {
+ public:
+  explicit LongEntryScope(store::WriteBuffer& buffer) : buffer_(SlicedTask::IsRunning() ? &buffer : nullptr) {
+    if (buffer_ != nullptr) buffer_->BeginLongEntry();
   }
-  return response;
-}
+  ~LongEntryScope() {
+    if (buffer_ != nullptr) buffer_->EndLongEntry();
+  }
+  LongEntryScope(const LongEntryScope&) = delete;
+  LongEntryScope& operator=(const LongEntryScope&) = delete;
+
+ private:
+  store::WriteBuffer* const buffer_;
+};
 
 class GroupMachine final : public Machine {
  public:
@@ -61,7 +66,8 @@ class GroupMachine final : public Machine {
       : options_(std::move(options)),
         engine_(engine),
         state_(std::move(state)),
-        watches_(*state_->timeline, options_.watches),
+        key_reader_(*state_, options_.reads, memory_account_),
+        watches_(*state_->timeline, options_.watches, memory_account_),
         locks_(*state_),
         znodes_(*state_),
         consul_(*state_),
@@ -69,6 +75,7 @@ class GroupMachine final : public Machine {
         applied_(engine.flushed()) {}
 
   void Expect(std::span<const consensus::Entry* const> entries) override;
+  std::optional<std::uint64_t> SliceWorkFor(const consensus::Entry& entry) override;
   bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override;
   Status halted() const override { return halted_; }
   std::unique_ptr<replica::Outcome> Apply(const consensus::Entry& entry) override;
@@ -81,19 +88,36 @@ class GroupMachine final : public Machine {
   }
   Status CheckForwarded(const Bytes& command) const override { return Understand(command).status(); }
   void OnLeadership(const consensus::Leadership& leadership, std::uint64_t monotonic_ns) override;
-  std::uint64_t StateHash() const override { return state_->buffer->local().hash; }
+  std::uint64_t StateHash() const override { return state_->buffer->applied_hash(); }
+
+  bool is_applying_long_command() const override { return state_->buffer->in_long_entry(); }
+  void AfterLongCommand(std::function<void()> task) override { state_->buffer->AfterLongEntry(std::move(task)); }
 
   Revision revision() const override { return keyspace().revision(); }
   Revision compact_revision() const override { return keyspace().compact_revision(); }
-  void ReadRange(const Identity& who, const RangeRequest& request, std::function<void(Result<RangeResponse>)> done,
-                 const std::shared_ptr<const void>& pin_owner) override;
-  std::optional<Result<RangeResponse>> ReadRangeIfInMemory(const Identity& who, const RangeRequest& request) override;
-  void ReadTxn(const Identity& who, const TxnRequest& request, std::function<void(Result<TxnResponse>)> done) override;
+  void ReadRange(const Identity& who, RangeRequest request, KeyReader::Done done, ListPage page) override {
+    if (page.cursor == nullptr) ++operations_.ranges;
+    key_reader_.Read(who, std::move(request), std::move(page), std::move(done));
+  }
+  std::optional<Result<RangeResponse>> ReadRangeIfInMemory(const Identity& who, const RangeRequest& request) override {
+    std::optional<Result<RangeResponse>> response = key_reader_.ReadIfInMemory(who, request);
+    if (response) ++operations_.ranges;
+    return response;
+  }
+  void ReadTxn(const Identity& who, TxnRequest request, KeyReader::Done done) override {
+    ++operations_.txns;
+    key_reader_.Read(who, std::move(request), std::move(done));
+  }
   void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) override;
   void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) override;
   Status CheckReadBytes(const CommandBody& body) const override;
   std::uint64_t ReadBytes(const CommandBody& body) const override { return Plan(body).read_bytes(keyspace()); }
-  std::uint64_t ReadBytes(const RangeRequest& request) const override { return coord::ReadBytes(keyspace(), request); }
+  std::uint64_t ReadBytes(const RangeRequest& request) const override {
+    return coord::ReadBytes(keyspace(), request, store::SizePrecision::kLowerBound);
+  }
+  std::size_t CountIndexEntries(const RangeRequest& request) const override {
+    return keyspace().CountIndexEntries(request.key, request.end);
+  }
   std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const override {
     return keyspace().FindChunkEnd(request.key, request.end, max_keys, max_bytes,
                                    std::max<Revision>(request.revision, 0));
@@ -101,13 +125,9 @@ class GroupMachine final : public Machine {
   std::string FindCountChunkEnd(const RangeRequest& request, std::size_t max_keys) const override {
     return keyspace().FindCountChunkEnd(request.key, request.end, std::max<Revision>(request.revision, 0), max_keys);
   }
-  std::uint64_t answer_bytes_max() const override { return options_.answer_bytes_max; }
-  Result<RangeResponse> Range(const RangeRequest& request) const override {
-    return RangeWith(ServerIdentity(), request, nullptr, nullptr);
-  }
-  Result<TxnResponse> ReadTxn(const TxnRequest& request) const override {
-    return ReadTxnWith(ServerIdentity(), request, nullptr);
-  }
+  std::uint64_t answer_bytes_max() const override { return options_.reads.answer_bytes_max; }
+  Result<RangeResponse> Range(const RangeRequest& request) const override { return key_reader_.ReadBlocking(request); }
+  Result<TxnResponse> ReadTxn(const TxnRequest& request) const override { return key_reader_.ReadBlocking(request); }
   std::optional<LeaseInfo> Lease(std::int64_t id, bool with_keys) const override {
     return state_->sessions.Find(id, with_keys, state_->cluster_time.known());
   }
@@ -134,12 +154,9 @@ class GroupMachine final : public Machine {
     const std::uint64_t now_ns = state_->cluster_time.known();
     return token.deadline_ns > now_ns ? (token.deadline_ns - now_ns) / kMillisecond : 0;
   }
-  std::uint64_t size_bytes() const override {
-    return keyspace().size_bytes() + state_->znodes.bytes() + consul_.bytes();
-  }
-  std::uint64_t size_in_use_bytes() const override {
-    return keyspace().size_in_use_bytes() + state_->znodes.bytes() + consul_.bytes();
-  }
+  MemoryBreakdown memory() const override;
+  std::uint64_t size_bytes() const override { return keyspace().size_bytes() + UnversionedBytes(); }
+  std::uint64_t size_in_use_bytes() const override { return keyspace().size_in_use_bytes() + UnversionedBytes(); }
   Contents contents() const override;
   void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const override;
   std::vector<store::KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const override {
@@ -168,32 +185,30 @@ class GroupMachine final : public Machine {
   MachineStats stats() const override;
   Accounts accounts() const override;
   std::vector<Command> Due(std::uint64_t monotonic_ns) override;
-  void PauseClock(std::uint64_t monotonic_ns, std::uint64_t duration_ns) override {
-    state_->cluster_time.Pause(monotonic_ns, duration_ns);
+  void ScheduleClockPause(std::uint64_t monotonic_ns, const ClockPause& pause) override {
+    state_->cluster_time.SchedulePause(monotonic_ns, pause);
+  }
+  std::uint64_t ClusterTimeAt(std::uint64_t monotonic_ns) const override {
+    return state_->cluster_time.Project(monotonic_ns);
   }
   bool HasChores() const override { return TimeMatters() || !state_->znodes.reapable_paths().empty(); }
 
  private:
+  std::uint64_t UnversionedBytes() const;
   bool TimeMatters() const;
   std::uint64_t ClockIntervalNs(std::uint64_t now_ns) const;
   store::Timeline& timeline() const { return *state_->timeline; }
   store::Keyspace& keyspace() const { return timeline().keyspace(store::Model::kEtcd); }
 
+  void ApplyCommand(const consensus::Entry& entry, const Command& command, CommandOutcome* outcome);
   void Execute(const Command& command, CommandOutcome* outcome);
   std::uint64_t CountLiveLeases(const ExpireRequest& request) const;
   void CountOperation(const ResponseBody& response);
   void NoteObstacle(const consensus::Entry& entry, CommandOutcome* outcome);
   std::function<void(Status)> WhenLoaded(std::function<void()> ready);
 
-  Result<RangeResponse> RangeWith(const Identity& who, const RangeRequest& request,
-                                  const std::shared_ptr<const void>& pin_owner, store::ReadSet* reads) const;
-  Result<TxnResponse> ReadTxnWith(const Identity& who, const TxnRequest& request, store::ReadSet* reads) const;
-  store::ReadBudget Budget() const;
-  Status TooLarge(store::ReadSet* reads) const;
-  // Reads with `attempt` until nothing is missing.
-  template <class Response>
-  void Answer(std::function<Result<Response>(store::ReadSet*)> attempt, std::shared_ptr<store::ReadSet> reads,
-              int attempts, std::function<void(Result<Response>)> done);
+  void ReadPartWith(const Identity& who, const PartQuery& query, const std::shared_ptr<store::ReadSet>& reads,
+                    int attempts, std::function<void(Result<PartReply>)> done);
   // As DecodeCommand; a feature level that this build does not know is of a newer one, too.
   Result<Command> Understand(const Bytes& encoded) const;
   const Result<Command>& CommandOf(const consensus::Entry& entry);
@@ -220,6 +235,8 @@ class GroupMachine final : public Machine {
   const MachineOptions options_;
   store::Engine& engine_;
   std::unique_ptr<State> state_;
+  const std::shared_ptr<MemoryAccount> memory_account_ = std::make_shared<MemoryAccount>(options_.working_memory);
+  KeyReader key_reader_;
   AppliedWatchHub watches_;
   LockReader locks_;
   ZnodeFeed znodes_;
@@ -235,6 +252,7 @@ class GroupMachine final : public Machine {
   bool overtaken_ = false;            // the engine has another state than state_
   std::uint64_t changes_before_ = 0;  // of the member tables of earlier states
   LogIndex applied_;
+  Revision revision_before_command_ = 0;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 
@@ -246,6 +264,15 @@ void GroupMachine::Expect(std::span<const consensus::Entry* const> entries) {
     if (const std::string_view key = KeyOfPut(entry->payload.view()); !key.empty()) keys.at(count++) = key;
   }
   keyspace().PrefetchForPuts(std::span(keys).first(count));
+}
+
+std::optional<std::uint64_t> GroupMachine::SliceWorkFor(const consensus::Entry& entry) {
+  if (entry.kind != consensus::EntryKind::kCommand) return std::nullopt;
+  const Result<Command>& command = CommandOf(entry);
+  if (!command.ok() || !Plan(command->body).may_be_long()) return std::nullopt;
+
+  revision_before_command_ = revision();
+  return options_.command_slice_work;
 }
 
 // Only commands that answer with old values, compare them, or read ranges can need the disk. Entries are also held back
@@ -272,7 +299,10 @@ bool GroupMachine::Prepare(const consensus::Entry& entry, const std::function<vo
   if (std::holds_alternative<ChangeConsul>(command->body)) return PrepareBulkChange(*command, ready);
   store::ReadSet first;
   store::ReadSet* reads = prepared_->reads != nullptr ? prepared_->reads.get() : &first;
-  Need(command->body, reads);
+  {
+    const LongEntryScope scope(*state_->buffer);
+    Need(command->body, reads);
+  }
   if (reads->missing.empty()) {
     if (!first.loaded.empty()) prepared_->reads = std::make_shared<store::ReadSet>(std::move(first));
     timeline().Pin(prepared_->reads);
@@ -365,23 +395,19 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
   if (entry.kind == consensus::EntryKind::kCommand) {
     const Result<Command>& command = CommandOf(entry);
     if (command.ok()) {
-      changes_.Begin(command->envelope);
-      Execute(*command, outcome.get());
-      changes_.Finish(*command, *outcome, revision());
+      ApplyCommand(entry, *command, outcome.get());
       wall_ns = command->envelope.wall_time_ns;
-      if (!participant().idle()) NoteObstacle(entry, outcome.get());
-      znodes_.Publish(command->envelope, *outcome);
-      if (std::holds_alternative<ChangeConsul>(command->body) || std::holds_alternative<BeginHistory>(command->body))
-        consul_.NotifyListeners();
     } else {
       outcome->status = command.status();  // damaged before it came into the log: no member executes it
       CHECK(outcome->status.code() != StatusCode::kUnimplemented)
           << "entry " << entry.index.value << " was not prepared";
     }
   }
-  if (prepared_ && prepared_->reads != nullptr) timeline().Pin(nullptr);
-  if (prepared_ && prepared_->bulk_change != nullptr)  // Freeing the old records takes long too.
-    engine_.Apart([gone = std::move(prepared_->bulk_change)] { return Status(); }, [](const Status&) {});
+  if (prepared_ && prepared_->reads != nullptr) {
+    timeline().Pin(nullptr);
+    if (prepared_->reads->loaded.size() > kRecordsFreedAtOnceMax) timeline().FreeLater(std::move(prepared_->reads));
+  }
+  if (prepared_ && prepared_->bulk_change != nullptr) timeline().FreeLater(std::move(prepared_->bulk_change));
   prepared_.reset();
   applied_ = entry.index;
   state_->buffer->Commit(applied_);
@@ -391,6 +417,18 @@ std::unique_ptr<replica::Outcome> GroupMachine::Apply(const consensus::Entry& en
   if (change_observer_ != nullptr) change_observer_->OnApplied(applied_, wall_ns, outcome->revision, changes_);
   changes_.Clear();
   return outcome;
+}
+
+void GroupMachine::ApplyCommand(const consensus::Entry& entry, const Command& command, CommandOutcome* outcome) {
+  const LongEntryScope scope(*state_->buffer);
+  changes_.Begin(command.envelope);
+  Execute(command, outcome);
+  changes_.Finish(command, *outcome, revision());
+  if (!participant().idle()) NoteObstacle(entry, outcome);
+
+  znodes_.Publish(command.envelope, *outcome);
+  if (std::holds_alternative<ChangeConsul>(command.body) || std::holds_alternative<BeginHistory>(command.body))
+    consul_.NotifyListeners();
 }
 
 void GroupMachine::Execute(const Command& command, CommandOutcome* outcome) {
@@ -467,7 +505,7 @@ std::uint64_t GroupMachine::ClockIntervalNs(std::uint64_t now_ns) const {
 // every lease would live longer by the whole idle time.
 std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   const Tokens& tokens = state_->auth.tokens();
-  if (!state_->cluster_time.leads()) return {};
+  if (!state_->cluster_time.leads() || is_applying_long_command()) return {};
   const std::uint64_t now_ns = state_->cluster_time.Project(monotonic_ns);
   std::vector<Command> due = znode_chores_.RenewSessionsAfterElection(state_->znodes, state_->sessions, now_ns);
   if (due.empty()) due = expiry_.Due(state_->sessions, now_ns, monotonic_ns);
@@ -484,110 +522,38 @@ std::vector<Command> GroupMachine::Due(std::uint64_t monotonic_ns) {
   return due;
 }
 
-std::optional<Result<RangeResponse>> GroupMachine::ReadRangeIfInMemory(const Identity& who,
-                                                                       const RangeRequest& request) {
-  store::ReadSet reads;
-  Result<RangeResponse> response = RangeWith(who, request, nullptr, &reads);
-  if (!reads.missing.empty()) return std::nullopt;
-
-  ++operations_.ranges;
-  return response;
-}
-
-Result<RangeResponse> GroupMachine::RangeWith(const Identity& who, const RangeRequest& request,
-                                              const std::shared_ptr<const void>& pin_owner,
-                                              store::ReadSet* reads) const {
-  RETURN_IF_ERROR(state_->admission.JudgeRead(who, request));
-  RETURN_IF_ERROR(CheckRange(request));
-  const bool is_pinned =
-      pin_owner != nullptr && keyspace().PinRevision(pin_owner, request.revision > 0 ? request.revision : revision());
-  if (request.revision > 0 && !is_pinned) RETURN_IF_ERROR(CheckRevision(keyspace(), request.revision));
-  store::ReadBudget budget = Budget();
-  RangeResponse response = ExecuteRange(keyspace(), request, reads, &budget);
-  const bool sorts_by_metadata = !request.keys_only && request.target != RangeRequest::SortTarget::kValue;
-  // At an older revision, even the metadata comes from the records.
-  if (budget.exceeded && request.revision <= 0 && request.limit > 0 && LimitOfReading(request) == 0 &&
-      sorts_by_metadata) {
-    if (reads != nullptr) reads->missing.clear();
-    budget = Budget();
-    response = ExecuteRangeKeysFirst(keyspace(), request, reads, &budget);
-  }
-  if (budget.exceeded) return TooLarge(reads);
-  return response;
-}
-
-store::ReadBudget GroupMachine::Budget() const {
-  const std::uint64_t most = options_.answer_bytes_max;
-  return {most == 0 ? std::numeric_limits<std::uint64_t>::max() : most};
-}
-
-// Nothing is loaded for an answer that is not given.
-Status GroupMachine::TooLarge(store::ReadSet* reads) const {
-  if (reads != nullptr) reads->missing.clear();
-  return errors::AnswerTooLarge(options_.answer_bytes_max);
-}
-
-Result<TxnResponse> GroupMachine::ReadTxnWith(const Identity& who, const TxnRequest& request,
-                                              store::ReadSet* reads) const {
-  CHECK(IsReadOnly(request)) << "a transaction that writes goes through the log";
-  RETURN_IF_ERROR(CheckTxn(request, std::numeric_limits<std::size_t>::max()));
-  RETURN_IF_ERROR(state_->admission.JudgeRead(who, request));
-  store::ReadBudget budget = Budget();
-  Result<TxnResponse> response = ExecuteReadTxn(keyspace(), state_->fencing, request, reads, &budget);
-  if (budget.exceeded) return TooLarge(reads);
-  return response;
-}
-
 Result<HashKv> GroupMachine::Hash(Revision at) const {
   if (at > 0) RETURN_IF_ERROR(CheckRevision(keyspace(), at));
   const Revision revision = at > 0 ? at : keyspace().revision();
   return HashKv{keyspace().Hash(revision), keyspace().compact_revision(), revision};
 }
 
-template <class Response>
-void GroupMachine::Answer(std::function<Result<Response>(store::ReadSet*)> attempt,
-                          std::shared_ptr<store::ReadSet> reads, int attempts,
-                          std::function<void(Result<Response>)> done) {
-  timeline().Load(reads, [this, attempt = std::move(attempt), reads, attempts, done = std::move(done),
-                          alive = std::weak_ptr<const bool>(alive_)](const Status& status) mutable {
+void GroupMachine::ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) {
+  ReadPartWith(who, query, std::make_shared<store::ReadSet>(), 0, std::move(done));
+}
+
+// Repeats the read until nothing is missing.
+void GroupMachine::ReadPartWith(const Identity& who, const PartQuery& query,
+                                const std::shared_ptr<store::ReadSet>& reads, int attempts,
+                                std::function<void(Result<PartReply>)> done) {
+  if (!is_applying_long_command()) {
+    Result<PartReply> reply = participant().AnswerQuery(who, query, reads.get());
+    if (reads->missing.empty() || (attempts > 0 && !reply.ok())) return done(std::move(reply));
+    if (++attempts == kReadAttemptsMax)
+      return done(Status::DataLoss("the index names records that the disk does not hold"));
+  }
+
+  auto read_again = [this, who, query, reads, attempts, done = std::move(done),
+                     alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
     if (!status.ok()) return done(status);
     if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
-    Result<Response> response = attempt(reads.get());
-    if (!response.ok() || reads->missing.empty()) return done(std::move(response));
-    if (attempts == kReadAttemptsMax)
-      return done(Status::DataLoss("the index names records that the disk does not hold"));
-    Answer<Response>(std::move(attempt), std::move(reads), attempts + 1, std::move(done));
-  });
-}
-
-void GroupMachine::ReadRange(const Identity& who, const RangeRequest& request,
-                             std::function<void(Result<RangeResponse>)> done,
-                             const std::shared_ptr<const void>& pin_owner) {
-  if (pin_owner == nullptr) ++operations_.ranges;
-  store::ReadSet reads;
-  Result<RangeResponse> response = RangeWith(who, request, pin_owner, &reads);
-  if (reads.missing.empty()) return done(std::move(response));
-  Answer<RangeResponse>(
-      [this, who, request, pin_owner](store::ReadSet* set) { return RangeWith(who, request, pin_owner, set); },
-      std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
-}
-
-void GroupMachine::ReadTxn(const Identity& who, const TxnRequest& request,
-                           std::function<void(Result<TxnResponse>)> done) {
-  ++operations_.txns;
-  store::ReadSet reads;
-  Result<TxnResponse> response = ReadTxnWith(who, request, &reads);
-  if (reads.missing.empty()) return done(std::move(response));
-  Answer<TxnResponse>([this, who, request](store::ReadSet* set) { return ReadTxnWith(who, request, set); },
-                      std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
-}
-
-void GroupMachine::ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) {
-  store::ReadSet reads;
-  Result<PartReply> reply = participant().AnswerQuery(who, query, &reads);
-  if (reads.missing.empty()) return done(std::move(reply));
-  Answer<PartReply>([this, who, query](store::ReadSet* set) { return participant().AnswerQuery(who, query, set); },
-                    std::make_shared<store::ReadSet>(std::move(reads)), 1, std::move(done));
+    ReadPartWith(who, query, reads, attempts, done);
+  };
+  if (is_applying_long_command()) {
+    AfterLongCommand(std::bind_front(std::move(read_again), Status()));
+  } else {
+    timeline().Load(reads, std::move(read_again));
+  }
 }
 
 void GroupMachine::ReadHash(Revision at, std::function<void(Result<HashKv>)> done) {
@@ -612,6 +578,21 @@ Accounts GroupMachine::accounts() const {
   Accounts all = watches_.accounts();
   all["who await tickets"] = locks_.listeners();
   return all;
+}
+
+// The data that has no history.
+std::uint64_t GroupMachine::UnversionedBytes() const {
+  const bool counts_leases = state_->level.now() >= kLeasesInQuotaLevel;
+  return state_->znodes.bytes() + consul_.bytes() + (counts_leases ? state_->sessions.lease_count() * kLeaseBytes : 0);
+}
+
+MemoryBreakdown GroupMachine::memory() const {
+  return {.key_index_bytes = keyspace().stats().index_bytes,
+          .znode_bytes = state_->znodes.bytes(),
+          .consul_bytes = consul_.bytes(),
+          .session_bytes = state_->sessions.memory_bytes(),
+          .watch_bytes = watches_.memory_bytes(),
+          .request_bytes = memory_account_->reserved_bytes()};
 }
 
 Contents GroupMachine::contents() const {
@@ -641,7 +622,8 @@ MachineStats GroupMachine::stats() const {
 }
 
 std::shared_ptr<replica::SnapshotSource> GroupMachine::OpenSnapshot() {
-  return std::make_shared<ImageSource>(engine_, state_->buffer->Pin(), revision(), size_bytes());
+  const Revision applied_revision = is_applying_long_command() ? revision_before_command_ : revision();
+  return std::make_shared<ImageSource>(engine_, state_->buffer->Pin(), applied_revision, size_bytes());
 }
 
 std::unique_ptr<replica::SnapshotSink> GroupMachine::BeginInstall(LogIndex last) {
@@ -669,6 +651,7 @@ void GroupMachine::Flip(LogIndex last, std::uint64_t resident_bytes, std::functi
 void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   CHECK(engine_.flushed() == last) << "the snapshot covers " << last.value << ", installed was "
                                    << engine_.flushed().value;
+  key_reader_.Rebase(*state);
   watches_.Rebase(*state->timeline);
   locks_.Rebase(*state);
   znodes_.Rebase(*state);

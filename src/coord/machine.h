@@ -26,8 +26,10 @@
 #include "coord/auth/access.h"
 #include "coord/checks.h"
 #include "coord/command.h"
+#include "coord/kv/key_reader.h"
 #include "coord/lock/reader.h"
 #include "coord/query.h"
+#include "coord/time/clock_pause.h"
 #include "coord/watch.h"
 #include "coord/znode/feed.h"
 #include "replica/state_machine.h"
@@ -60,8 +62,10 @@ struct MachineOptions {
   // What the keyspace may take in memory: index, cache, what is not yet durable, the recent past. 0 = no bound. The
   // index has no bound of its own: the cache gives way to it, down to an eighth.
   std::uint64_t memory_bytes = 0;
-  std::uint64_t answer_bytes_max = 0;  // values in the answer of one read outside the log; 0 = no bound
-  bool limits_command_reads = true;    // Applies kReadBytesMax. Only the replay of an etcd log may turn it off.
+  ReadLimits reads;                                                                   // Outside the log.
+  std::uint64_t command_slice_work = kSliceWork;                                      // See base/sliced_task.h.
+  std::shared_ptr<WorkingMemory> working_memory = std::make_shared<WorkingMemory>();  // All spaces of a node share it.
+  bool limits_command_reads = true;  // Applies kReadBytesMax. Only the replay of an etcd log may turn it off.
   WatchLimits watches;
   LockLimits locks;
   std::uint64_t reap_znodes_every_ns = 60'000'000'000;  // containers and TTL nodes
@@ -83,6 +87,20 @@ struct OperationCounts {
   std::uint64_t leases_renewed = 0;
   std::uint64_t leases_revoked = 0;
   std::uint64_t leases_expired = 0;
+};
+
+// What a space holds in the memory of this node, apart from the caches, which give way.
+struct MemoryBreakdown {
+  std::uint64_t key_index_bytes = 0;
+  std::uint64_t znode_bytes = 0;
+  std::uint64_t consul_bytes = 0;
+  std::uint64_t session_bytes = 0;  // Leases and sessions, with the lists of their keys.
+  std::uint64_t watch_bytes = 0;
+  std::uint64_t request_bytes = 0;  // The reservations of large requests.
+
+  // The part that is the same on all replicas, and must be in memory.
+  std::uint64_t state_bytes() const { return key_index_bytes + znode_bytes + consul_bytes + session_bytes; }
+  std::uint64_t total_bytes() const { return state_bytes() + watch_bytes + request_bytes; }
 };
 
 // In bytes and counts, for metrics.
@@ -107,19 +125,21 @@ class Machine : public replica::StateMachine {
   // REQUIRES a good engine.
   static std::unique_ptr<Machine> Make(MachineOptions options, store::Engine& engine);
 
+  // A command that concerns many keys is applied in slices (replica/apply_queue.h). Between two slices, the state is
+  // half changed. Whoever shows the state to a client must then wait; statistics need not. StateHash, OpenSnapshot and
+  // FlushAll cover the entries before the command, and ReadRange and ReadTxn wait by themselves.
+  virtual bool is_applying_long_command() const = 0;
+  // Posts `task` when that command has ended. Another one may have begun by the time that the task runs.
+  virtual void AfterLongCommand(std::function<void()> task) = 0;
+
   // ---- reads of this member's state (linearizable after a ReadBarrier, serializable without) ----
   // The first four answer from inside the call when everything they read is in memory, and otherwise later, on the
-  // executor, once it was read from the disk; revision() is then that of the answer.
-  // `who` must be allowed to when the answer is made.
-  virtual void ReadRange(const Identity& who, const RangeRequest& request,
-                         std::function<void(Result<RangeResponse>)> done,
-                         const std::shared_ptr<const void>& pin_owner = nullptr) = 0;
-  // Returns nullopt where ReadRange would wait for the disk.
+  // executor. `who` must be allowed to read when the revision of the answer is chosen. See KeyReader.
+  virtual void ReadRange(const Identity& who, RangeRequest request, KeyReader::Done done, ListPage page = {}) = 0;
+  // Returns nullopt where ReadRange would not answer at once.
   virtual std::optional<Result<RangeResponse>> ReadRangeIfInMemory(const Identity& who,
                                                                    const RangeRequest& request) = 0;
-  // REQUIRES IsReadOnly(request)
-  virtual void ReadTxn(const Identity& who, const TxnRequest& request,
-                       std::function<void(Result<TxnResponse>)> done) = 0;
+  virtual void ReadTxn(const Identity& who, TxnRequest request, KeyReader::Done done) = 0;  // REQUIRES IsReadOnly
   virtual void ReadPart(const Identity& who, const PartQuery& query, std::function<void(Result<PartReply>)> done) = 0;
   virtual void ReadHash(Revision at, std::function<void(Result<HashKv>)> done) = 0;  // 0 = latest
   // Whether a command, proposed now, would read more than one command may (coord/kv/kv_executor.h). Apply checks again.
@@ -129,7 +149,8 @@ class Machine : public replica::StateMachine {
   virtual std::uint64_t ReadBytes(const RangeRequest& request) const = 0;
   // Where a read of the range may stop, see Keyspace::StopOf: for who reads a long one part by part.
   virtual std::string StopOf(const RangeRequest& request, std::size_t max_keys, std::uint64_t max_bytes) const = 0;
-  // See Keyspace::FindCountChunkEnd. Apply must not use it.
+  // See Keyspace::CountIndexEntries and Keyspace::FindCountChunkEnd. Apply must not use them.
+  virtual std::size_t CountIndexEntries(const RangeRequest& request) const = 0;
   virtual std::string FindCountChunkEnd(const RangeRequest& request, std::size_t max_keys) const = 0;
   virtual std::uint64_t answer_bytes_max() const = 0;  // of MachineOptions, whatever the number of parts; 0 = no bound
   virtual Revision revision() const = 0;
@@ -158,7 +179,8 @@ class Machine : public replica::StateMachine {
   // The user of a token that is good now, by this member's idea of cluster time; null: it is not.
   virtual const Tokens::Token* FindToken(LogIndex index, std::string_view secret_digest) const = 0;
   virtual std::uint64_t TokenLifeLeftMs(const Tokens::Token& token) const = 0;
-  virtual std::uint64_t size_bytes() const = 0;         // of keys and znodes, retained history included
+  virtual MemoryBreakdown memory() const = 0;           // Takes constant time.
+  virtual std::uint64_t size_bytes() const = 0;         // What counts against the quota, history included.
   virtual std::uint64_t size_in_use_bytes() const = 0;  // of the live keys
   virtual Contents contents() const = 0;                // Takes constant time.
   // Visits etcd's keys, the znodes or Consul's keys. To resume a scan, pass the key at which it stopped as `first`.
@@ -185,8 +207,9 @@ class Machine : public replica::StateMachine {
   // On the leader, about every 100 ms: what its clocks now ask for (expiries in bounded batches, AdvanceTime). Empty
   // elsewhere.
   virtual std::vector<Command> Due(std::uint64_t monotonic_ns) = 0;
-  // Keeps `duration_ns` of the leader's time from counting against any lease, lock or session.
-  virtual void PauseClock(std::uint64_t monotonic_ns, std::uint64_t duration_ns) = 0;
+  // See ClusterTime::SchedulePause and ClusterTime::Project.
+  virtual void ScheduleClockPause(std::uint64_t monotonic_ns, const ClockPause& pause) = 0;
+  virtual std::uint64_t ClusterTimeAt(std::uint64_t monotonic_ns) const = 0;
   virtual bool HasChores() const = 0;  // false: Due gives nothing until another entry was applied
 };
 

@@ -27,6 +27,20 @@ bool FollowsAuthRevision(const Credential& credential) {
 
 using AnswerCallback = std::function<void(Result<Answer>)>;
 
+// Returns whether the answer shows something that a long command may have changed in part. A CancelAwaitTicket must not
+// overtake its AwaitTicket.
+bool ShowsState(const Query& query) {
+  return std::visit(
+      []<class Kind>(const Kind&) {
+        return std::is_same_v<Kind, RangeQuery> || std::is_same_v<Kind, TxnQuery> || std::is_same_v<Kind, PartQuery> ||
+               std::is_same_v<Kind, HashQuery> || std::is_same_v<Kind, LeaseQuery> ||
+               std::is_same_v<Kind, LeasesQuery> || std::is_same_v<Kind, TokenQuery> ||
+               std::is_same_v<Kind, LocksQuery> || std::is_same_v<Kind, AwaitTicket> ||
+               std::is_same_v<Kind, CancelAwaitTicket>;
+      },
+      query);
+}
+
 bool IsLinearizableMultiKeyRead(const Query& query) {
   if (const auto* request = std::get_if<RangeQuery>(&query)) {
     return !request->range.end.empty() && !request->serializable && request->range.revision <= 0;
@@ -182,6 +196,15 @@ void MachineBackend::ProposeWithRetry(const RequestContext& context, Command&& c
 // ---- Reads
 
 void MachineBackend::Read(const RequestContext& context, Query&& query, std::function<void(Result<Answer>)> done) {
+  if (machine().is_applying_long_command() && ShowsState(query)) {
+    machine().AfterLongCommand(
+        [this, context, query = std::move(query), done = std::move(done), alive = lifetime_.token()]() mutable {
+          if (alive.expired()) return done(Status::Unavailable("the server is stopping"));
+          Read(context, std::move(query), std::move(done));
+        });
+    return;
+  }
+
   if (IsLinearizableMultiKeyRead(query)) {
     // The read may wait for intent locks or for the disk. A transaction that locks one of the keys meanwhile may be
     // committed already, and the read could show a later write to another key without it. Waiting again could starve
@@ -213,6 +236,11 @@ void MachineBackend::ReadWhenUnlocked(const RequestContext& context, Query&& que
 }
 
 void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCallback&& done) {
+  if (machine().is_applying_long_command() && ShowsState(query)) {  // It began while the read waited for a lock.
+    Read({.who = credential}, std::move(query), std::move(done));
+    return;
+  }
+
   const auto run = [&](const Identity& identity) {
     is_starting_read_ = true;
     std::visit([&](auto& request) { RunQuery(identity, std::move(request), std::move(done)); }, query);
@@ -262,7 +290,7 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
 
   // Most reads find their one key in memory, and need no callback that outlives this call.
   const std::uint64_t start_ns = NowNs();
-  if (query.range.end.empty() && query.pin_owner == nullptr) {
+  if (query.range.end.empty() && query.cursor == nullptr) {
     if (std::optional<Result<RangeResponse>> read = machine().ReadRangeIfInMemory(identity, query.range)) {
       if (read->ok()) {
         done(Answer{machine().revision(), RangeAnswer{**std::move(read), {}}, ReadTimesSince(start_ns)});
@@ -274,30 +302,33 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
   }
 
   std::string next_key = PageEndOf(query);
+  ListPage page{std::move(query.cursor), std::nullopt};
   if (!next_key.empty()) {
     const Status permission = machine().access().CheckRead(identity, query.range.key, query.range.end);
     if (!permission.ok()) return done(permission);
     if (query.single_page_only) return done(Answer{machine().revision(), RangeAnswer{{}, std::move(next_key)}});
-    query.range.end = next_key;
+    page.list_end = std::exchange(query.range.end, next_key);
   }
-  machine().ReadRange(
-      identity, query.range,
-      [this, start_ns, next_key = std::move(next_key), done = std::move(done)](Result<RangeResponse>&& read) mutable {
-        if (!read.ok()) return done(read.status());
-        done(
-            Answer{machine().revision(), RangeAnswer{*std::move(read), std::move(next_key)}, ReadTimesSince(start_ns)});
-      },
-      query.pin_owner);
+
+  auto on_read = [this, start_ns, next_key = std::move(next_key), done = std::move(done)](Result<Answer> read) mutable {
+    if (read.ok()) {
+      std::get<RangeAnswer>(read->body).next_key = std::move(next_key);
+      read->times = ReadTimesSince(start_ns);
+    }
+    done(std::move(read));
+  };
+  machine().ReadRange(identity, std::move(query.range), std::move(on_read), std::move(page));
 }
 
 void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done) {
   Status refusal = machine().access().CheckReadTxn(identity, query.txn);
   if (refusal.ok()) refusal = CheckTxnCost(machine(), query.txn);
   if (!refusal.ok()) return done(refusal);
-  machine().ReadTxn(identity, query.txn, [this, start_ns = NowNs(), done = std::move(done)](Result<TxnResponse> read) {
-    if (!read.ok()) return done(read.status());
-    done(Answer{machine().revision(), *std::move(read), ReadTimesSince(start_ns)});
-  });
+  machine().ReadTxn(identity, std::move(query.txn),
+                    [this, start_ns = NowNs(), done = std::move(done)](Result<Answer> read) {
+                      if (read.ok()) read->times = ReadTimesSince(start_ns);
+                      done(std::move(read));
+                    });
 }
 
 void MachineBackend::RunQuery(const Identity& identity, PartQuery&& query, ReadCallback&& done) {

@@ -26,6 +26,15 @@ bool Plan::reads_values() const {
       body_);
 }
 
+bool Plan::may_be_long() const {
+  return std::visit(
+      [](const auto& body) {
+        if constexpr (requires { MayBeLong(body); }) return MayBeLong(body);
+        return false;
+      },
+      body_);
+}
+
 std::uint64_t Plan::added_bytes() const {
   return std::visit(
       [](const auto& body) -> std::uint64_t {
@@ -38,7 +47,8 @@ std::uint64_t Plan::added_bytes() const {
 std::uint64_t Plan::read_bytes(const store::Keyspace& keys) const {
   return std::visit(
       [&](const auto& body) -> std::uint64_t {
-        if constexpr (requires { ReadBytes(keys, body); }) return ReadBytes(keys, body);
+        constexpr auto kPrecision = store::SizePrecision::kLowerBound;
+        if constexpr (requires { ReadBytes(keys, body, kPrecision); }) return ReadBytes(keys, body, kPrecision);
         return 0;
       },
       body_);

@@ -67,7 +67,10 @@ class Plan {
   KeyAccesses accesses() const;
   bool reads_values() const;          // Whether the command may read values in some state.
   std::uint64_t added_bytes() const;  // An upper bound on the growth of the keyspace, estimated as in etcd.
-  // Returns the size of the values that all branches read. Keys-only and count-only ranges count as zero.
+  // Whether the work of the command may grow with the state, so that it must be applied in slices.
+  bool may_be_long() const;
+  // Returns the size of the values that all branches read. Keys-only and count-only ranges count as zero. For a range
+  // of many keys, the size is a lower bound.
   std::uint64_t read_bytes(const store::Keyspace& keys) const;
 
  private:

@@ -31,13 +31,20 @@ struct PageLimits {
   std::size_t keys = 0;
   std::uint64_t bytes = 0;
 };
+struct ReadAhead;
+
+// The pages of one list share a cursor, which pins their revision against compaction. The replica keeps in it what it
+// has loaded for the next pages, and only the replica uses that field. The cursor may be released on any thread.
+struct RangeCursor {
+  std::shared_ptr<const ReadAhead> read_ahead = nullptr;
+};
+
 struct RangeQuery {  // RangeAnswer
   RangeRequest range;
   PageLimits page;
   bool single_page_only = false;  // If the range is longer than one page, read nothing.
   bool serializable = false;      // If true, do not wait for cross-space transactions.
-  // If set, later pages with the same owner can read this page's revision even if it is compacted meanwhile.
-  std::shared_ptr<const void> pin_owner = nullptr;
+  std::shared_ptr<RangeCursor> cursor = nullptr;
   // If this is not zero and the response would be larger, nothing is read, and the answer is the size (std::uint64_t).
   // The limit is not forwarded to other nodes.
   std::uint64_t response_bytes_max = 0;
@@ -125,6 +132,7 @@ struct Answer {
   Revision revision = 0;  // The store's revision at the time of the read, for the response header.
   AnswerBody body;
   WorkTimes times = {};
+  std::shared_ptr<const void> memory = nullptr;  // A large body counts against its space until this is released.
 };
 
 }  // namespace quorate::coord

@@ -74,7 +74,8 @@ Result<std::unique_ptr<State>> State::Open(const MachineOptions& options, store:
 }
 
 std::uint64_t State::ResidentBytes() const {
-  return timeline->keyspace(store::Model::kEtcd).stats().index_bytes + znodes.bytes() + consul->bytes();
+  return timeline->keyspace(store::Model::kEtcd).stats().index_bytes + znodes.bytes() + consul->bytes() +
+         sessions.memory_bytes();
 }
 
 void State::Balance(std::uint64_t memory_bytes) {

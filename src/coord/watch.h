@@ -44,7 +44,8 @@ class WatchSink {
   virtual ~WatchSink() = default;
   // `revision` is the newest the events cover. One call may carry several revisions, whole ones only.
   virtual void OnEvents(std::int64_t id, Revision revision, std::vector<WatchEvent> events) = 0;
-  // What it would have to read next was compacted; the watch is gone.
+  // The watch is gone, because what it would have to read next was compacted, or does not fit into memory. A new watch
+  // can start at `compact_revision`.
   virtual void OnCompacted(std::int64_t id, Revision compact_revision) = 0;
   // False while the connection has more queued than its cap: the hub then skips this sink's watches until it is true
   // again.
@@ -53,13 +54,14 @@ class WatchSink {
 
 // How much the hub takes on at once.
 struct WatchLimits {
-  std::size_t queue_events = 16'384;  // applied events that wait for Pump; over it, watches read them from history
-  std::size_t pump_events = 1'024;    // dispatched, and read from history, per Pump
-  std::size_t deliveries = 1 << 20;   // the same, times the watches that get each of them
-  std::size_t pump_cost = 4'096;      // of deliveries per Pump, in events: about two milliseconds
-  std::size_t delivery_cost = 16;     // of reaching a watch at all
-  std::size_t group = 512;            // watches that share one reading of history
-  std::size_t chunk_bytes = 4 << 20;  // of history or previous values, read from the disk at once
+  std::size_t queue_events = 16'384;       // applied events that wait for Pump; over it, watches read them from history
+  std::size_t pump_events = 1'024;         // dispatched, and read from history, per Pump
+  std::size_t deliveries = 1 << 20;        // the same, times the watches that get each of them
+  std::size_t pump_cost = 4'096;           // of deliveries per Pump, in events: about two milliseconds
+  std::size_t delivery_cost = 16;          // of reaching a watch at all
+  std::size_t group = 512;                 // watches that share one reading of history
+  std::size_t chunk_bytes = 4 << 20;       // of history or previous values, read from the disk at once
+  std::size_t collected_bytes = 32 << 20;  // Several watches together collect no more of a large revision.
 };
 
 struct WatchStats {
@@ -77,8 +79,10 @@ class WatchHub {
   // Whether the watch has delivered everything up to the store's current revision (for progress replies). A watch that
   // starts in the future counts as not synced.
   virtual bool Synced(WatchHandle watch) const = 0;
-  // Delivers what is due, in bounded work; true if there is more to do right away. The owner calls it after applying
-  // and when a sink can take again.
+  // Delivers what is due, in bounded work; true if there is more to do right away. The owner calls it after applying.
+  // It does not ask the sinks that were full, so these cost the writers nothing.
+  virtual bool Deliver() = 0;
+  // Like Deliver, but first resumes the watches whose sinks can take events again.
   virtual bool Pump() = 0;
   virtual std::size_t size() const = 0;
   // `wake` is called when something that Pump waited for has been read from the disk: then Pump again. From the

@@ -2,45 +2,70 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/log.h"
+#include "coord/kv/previous_value.h"
 
 namespace quorate::coord {
 namespace {
 
-bool Filtered(const Watch& watch, store::Event::Type type) {
-  return type == store::Event::Type::kPut ? watch.no_put : watch.no_delete;
-}
-
-// Returns the most that has to be loaded for the previous value of `event`.
-std::uint64_t PreviousBytes(const store::Keyspace& keys, const store::Event& event) {
-  return event.replaced.empty() ? keys.SizeOf(event.kv.key.view(), {}, event.kv.mod_revision - 1) : 0;
+std::uint64_t MemoryBytesOf(const Watch& watch) {
+  constexpr std::uint64_t kBookkeepingBytes = 200;  // In the hub, on the client's stream, and between the two threads.
+  return sizeof watch + kBookkeepingBytes + 2 * (watch.key().size() + watch.end().size());
 }
 
 // Ends the chunk with the revision at which the previous values of its events reach `max_bytes`. A chunk of deletions
-// is small, but the values that they deleted may not be.
-void LimitPreviousBytes(const store::Keyspace& keys, std::uint64_t max_bytes, store::HistoryChunk* chunk) {
+// is small, but the values that they deleted may not be. If several events of one revision have more than that, the
+// chunk ends before this revision, and the revision is returned.
+std::optional<Revision> LimitPreviousBytes(const store::Keyspace& keys, std::uint64_t max_bytes,
+                                           store::HistoryChunk* chunk) {
+  const auto have_same_revision = [](const store::Event& a, const store::Event& b) {
+    return a.kv.mod_revision == b.kv.mod_revision;
+  };
+
+  std::optional<Revision> large;
   std::uint64_t bytes = 0;
-  for (auto event = chunk->events.begin(); event != chunk->events.end(); ++event) {
-    if (event->kv.mod_revision > chunk->covered) {
-      chunk->events.erase(event, chunk->events.end());
-      return;
+  std::size_t kept_events = 0;
+  for (const auto events : chunk->events | std::views::chunk_by(have_same_revision)) {
+    const Revision revision = events.front().kv.mod_revision;
+    std::uint64_t revision_bytes = 0;
+    for (const store::Event& event : events) revision_bytes += PreviousBytes(keys, event);
+    if (events.size() > 1 && revision_bytes > max_bytes) {
+      large = revision;
+      chunk->covered = revision - 1;
+      break;
     }
-    bytes += PreviousBytes(keys, *event);
-    if (bytes >= max_bytes) chunk->covered = event->kv.mod_revision;
+
+    kept_events += events.size();
+    bytes += revision_bytes;
+    if (bytes >= max_bytes) {
+      chunk->covered = revision;
+      break;
+    }
   }
+  chunk->events.resize(kept_events);
+  return large;
 }
 
 }  // namespace
 
-AppliedWatchHub::AppliedWatchHub(store::Timeline& timeline, const WatchLimits& limits)
-    : limits_(limits), timeline_(&timeline), delivered_(timeline.revision()) {}
+AppliedWatchHub::AppliedWatchHub(store::Timeline& timeline, const WatchLimits& limits,
+                                 std::shared_ptr<MemoryAccount> account)
+    : limits_(limits), account_(std::move(account)), timeline_(&timeline), delivered_(timeline.revision()) {}
 
 void AppliedWatchHub::Rebase(store::Timeline& timeline) {
   timeline_ = &timeline;
   timeline_life_ = std::make_shared<const bool>(true);
   queue_reader_ = oldest_reader_ = newest_reader_ = {};
+  for (auto& [handle, watch] : watches_) {
+    if (watch->where != Where::kInLargeRevision) continue;
+    TakeOut(watch.get());
+    Place(watch.get(), Where::kBehind);
+  }
+  large_.reset();
   SkipTo(timeline.revision());
 }
 
@@ -63,9 +88,9 @@ void AppliedWatchHub::OnApplied(Revision revision, std::vector<store::Event> eve
 Accounts AppliedWatchHub::accounts() const {
   std::size_t wanted = previous_wanted_;
   for (const auto& [handle, watch] : watches_) wanted -= watch->prev_kv ? 1 : 0;
-  return {{"events for watches", queued_events_},        {"events in delivery", batch_.size()},
-          {"deliveries", deliveries_ + due_.size()},     {"watches that are behind", behind_.size()},
-          {"watches that cannot take", blocked_.size()}, {"previous values that nobody wants", wanted}};
+  return {{"events for watches", queued_events_},       {"events in delivery", batch_.size()},
+          {"deliveries", deliveries_ + due_.size()},    {"watches that are behind", BehindCount()},
+          {"watches that cannot take", blocked_count_}, {"previous values that nobody wants", wanted}};
 }
 
 WatchHandle AppliedWatchHub::Add(WatchRequest request, WatchSink* sink) {
@@ -73,6 +98,7 @@ WatchHandle AppliedWatchHub::Add(WatchRequest request, WatchSink* sink) {
   if (request.prev_kv) ++previous_wanted_;
   const WatchHandle handle = ++last_handle_;
   const auto added = watches_.emplace_hint(watches_.end(), handle, Watch::Make(handle, request, sink));
+  watch_bytes_ += MemoryBytesOf(*added->second);
   PlaceByPosition(added->second.get());
   return handle;
 }
@@ -87,6 +113,7 @@ void AppliedWatchHub::Cancel(WatchHandle handle) {
 std::unique_ptr<Watch> AppliedWatchHub::Forget(Watches::iterator watch) {
   std::unique_ptr<Watch> gone = std::move(watch->second);
   if (gone->prev_kv) --previous_wanted_;
+  watch_bytes_ -= MemoryBytesOf(*gone);
   watches_.erase(watch);
   return gone;
 }
@@ -101,8 +128,13 @@ bool AppliedWatchHub::Synced(WatchHandle handle) const {
 }
 
 bool AppliedWatchHub::Pump() {
+  may_unblock_ = !blocked_.empty();
+  return Deliver();
+}
+
+bool AppliedWatchHub::Deliver() {
   if (due_.empty()) {
-    if (!blocked_.empty()) Unblock();
+    if (std::exchange(may_unblock_, false)) Unblock();
     TellCompacted();
     if (!queue_reader_.loading) DispatchQueue();
     if (!behind_.empty() && !oldest_reader_.loading) CatchUp(oldest_reader_, behind_.begin()->first);
@@ -112,7 +144,8 @@ bool AppliedWatchHub::Pump() {
     }
   }
   DeliverSome();
-  return !due_.empty() || (!queue_.empty() && !queue_reader_.loading) ||
+  if (HasLargeRevisionWork()) AdvanceLargeRevision();
+  return !due_.empty() || may_unblock_ || HasLargeRevisionWork() || (!queue_.empty() && !queue_reader_.loading) ||
          (!behind_.empty() && !oldest_reader_.loading) || NewestMayCatchUp();
 }
 
@@ -125,7 +158,9 @@ void AppliedWatchHub::Place(Watch* watch, Where where) {
   watch->where = where;
   if (where == Where::kSynced) synced_.Add(watch);
   if (where == Where::kBehind) behind_.insert({watch->next, watch->handle});
-  if (where == Where::kBlocked) blocked_.insert(watch->handle);
+  if (where == Where::kBlocked) Block(*watch);
+  if (where == Where::kBeforeLargeRevision) before_large_.insert({watch->next, watch->handle});
+  if (where == Where::kInLargeRevision) large_.value().Add(watch);
 }
 
 void AppliedWatchHub::PlaceByPosition(Watch* watch) {
@@ -135,19 +170,40 @@ void AppliedWatchHub::PlaceByPosition(Watch* watch) {
 void AppliedWatchHub::TakeOut(Watch* watch) {
   if (watch->where == Where::kSynced) synced_.Remove(watch);
   if (watch->where == Where::kBehind) behind_.erase({watch->next, watch->handle});
-  if (watch->where == Where::kBlocked) blocked_.erase(watch->handle);
+  if (watch->where == Where::kBlocked) RemoveFromBlocked(*watch);
+  if (watch->where == Where::kBeforeLargeRevision) before_large_.erase({watch->next, watch->handle});
+  if (watch->where == Where::kInLargeRevision) large_.value().Remove(watch);
   watch->where = Where::kNowhere;
 }
 
+void AppliedWatchHub::Block(const Watch& watch) {
+  const auto [entry, is_new] = blocked_sink_numbers_.try_emplace(watch.sink, last_sink_number_ + 1);
+  if (is_new) blocked_[++last_sink_number_].sink = watch.sink;
+  blocked_.at(entry->second).watches.insert(watch.handle);
+  ++blocked_count_;
+}
+
+void AppliedWatchHub::RemoveFromBlocked(const Watch& watch) {
+  const auto blocked = blocked_.find(blocked_sink_numbers_.at(watch.sink));
+  blocked->second.watches.erase(watch.handle);
+  --blocked_count_;
+  if (!blocked->second.watches.empty()) return;
+
+  blocked_sink_numbers_.erase(watch.sink);
+  blocked_.erase(blocked);
+}
+
 void AppliedWatchHub::Unblock() {
-  for (auto it = blocked_.begin(); it != blocked_.end();) {
-    Watch* watch = watches_.at(*it).get();
-    if (!watch->sink->CanTake()) {
-      ++it;
+  for (auto blocked = blocked_.begin(); blocked != blocked_.end();) {
+    if (!blocked->second.sink->CanTake()) {
+      ++blocked;
       continue;
     }
-    it = blocked_.erase(it);
-    PlaceByPosition(watch);
+
+    for (const WatchHandle handle : blocked->second.watches) PlaceByPosition(watches_.at(handle).get());
+    blocked_count_ -= blocked->second.watches.size();
+    blocked_sink_numbers_.erase(blocked->second.sink);
+    blocked = blocked_.erase(blocked);
   }
 }
 
@@ -171,6 +227,10 @@ void AppliedWatchHub::DispatchQueue() {
   std::size_t events = 0;
   while (!queue_.empty() && events < limits_.pump_events && deliveries_ < limits_.deliveries) {
     const Applied& applied = queue_.front();
+    if (WantsTooManyPreviousBytes(applied.events)) {
+      if (due_.empty()) DropQueue();  // Otherwise the earlier revisions are delivered first.
+      break;
+    }
     if (FindMissingPrevious(synced_, applied.events, queue_reader_)) return LoadPreviousOfQueue();
     for (const store::Event& event : applied.events) Gather(synced_, event, queue_reader_);
     events += applied.events.size();
@@ -181,6 +241,14 @@ void AppliedWatchHub::DispatchQueue() {
   if (queue_.empty()) queue_reader_.previous.reset();
 }
 
+bool AppliedWatchHub::WantsTooManyPreviousBytes(const std::vector<store::Event>& events) const {
+  if (previous_wanted_ == 0 || events.size() == 1) return false;
+
+  std::uint64_t bytes = 0;
+  for (const store::Event& event : events) bytes += PreviousBytes(keys(), event);
+  return bytes > limits_.chunk_bytes;
+}
+
 // One load covers many revisions. With a load for each, the queue could not drain faster than one revision per round
 // trip to the read pool.
 void AppliedWatchHub::LoadPreviousOfQueue() {
@@ -188,6 +256,7 @@ void AppliedWatchHub::LoadPreviousOfQueue() {
   std::size_t events = 0;
   std::uint64_t bytes = 0;
   for (const Applied& applied : queue_) {
+    if (WantsTooManyPreviousBytes(applied.events)) break;
     FindMissingPrevious(synced_, applied.events, queue_reader_);
     events += applied.events.size();
     for (const store::Event& event : applied.events) bytes += PreviousBytes(keys(), event);
@@ -242,10 +311,19 @@ void AppliedWatchHub::CatchUp(Reader& reader, Revision from) {
     }
   }
   if (from < compacted) return;  // TellCompacted had more than it does at once
-  if (!reader.history) ReadHistory(reader, from);
+  if (!reader.history) {
+    const Revision small_end = timeline_->EndOfSmallHistory(store::Model::kEtcd, from);
+    if (small_end < from) {
+      MoveToLargeRevision(from);
+    } else {
+      ReadHistory(reader, from, std::min(small_end, delivered_));
+    }
+  }
   if (!reader.history) return;
   const std::vector<Watch*> group = TakeGroup(from);
-  if (std::ranges::any_of(group, &Watch::prev_kv)) LimitPreviousBytes(keys(), limits_.chunk_bytes, &*reader.history);
+  std::optional<Revision> large;
+  if (std::ranges::any_of(group, &Watch::prev_kv))
+    large = LimitPreviousBytes(keys(), limits_.chunk_bytes, &*reader.history);
   bool ready = false;
   {
     WatchIndex index;
@@ -260,21 +338,93 @@ void AppliedWatchHub::CatchUp(Reader& reader, Revision from) {
     if (ready && watch->next <= reader.history->covered) {
       watch->next = reader.history->covered + (QUORATE_BUG(coord_watch_skips_event_at_catch_up) ? 2 : 1);
     }
-    PlaceByPosition(watch);
+    // A watch with events in this batch must get them first.
+    if (watch->next == large && watch->due == 0) {
+      Place(watch, Where::kBeforeLargeRevision);
+    } else {
+      PlaceByPosition(watch);
+    }
   }
   if (!ready) return timeline_->Load(reader.previous, BeginLoad(reader));
   reader = {};
 }
 
-void AppliedWatchHub::ReadHistory(Reader& reader, Revision from) {
+void AppliedWatchHub::MoveToLargeRevision(Revision large) {
+  for (std::size_t moved = 0; moved < limits_.queue_events; ++moved) {
+    const auto first = behind_.lower_bound({large, 0});
+    if (first == behind_.end() || first->first != large) return;
+
+    Watch* watch = watches_.at(first->second).get();
+    TakeOut(watch);
+    Place(watch, Where::kBeforeLargeRevision);
+  }
+}
+
+void AppliedWatchHub::StartLargeRevision() {
+  const Revision revision = before_large_.begin()->first;
+  large_.emplace(*timeline_, revision, limits_, account_, [this] {
+    if (wake_) wake_();
+  });
+
+  for (std::size_t taken = 0; taken < limits_.queue_events && !before_large_.empty(); ++taken) {
+    const auto [next, handle] = *before_large_.begin();
+    if (next != revision) return;
+
+    Watch* watch = watches_.at(handle).get();
+    TakeOut(watch);
+    Place(watch, watch->sink->CanTake() ? Where::kInLargeRevision : Where::kBlocked);
+  }
+}
+
+// A watch with events that are still due would get the large revision before them, so nothing happens until then.
+void AppliedWatchHub::AdvanceLargeRevision() {
+  if (!due_.empty()) return;
+  if (!large_) StartLargeRevision();
+
+  LargeRevision& large = large_.value();
+  for (std::size_t cost = 0; cost < limits_.pump_cost && !large.empty() && !large.is_loading();) {
+    std::optional<LargeRevision::Released> released = large.Step();
+    if (!released) break;
+
+    cost += limits_.delivery_cost + released->events.size();
+    OnReleased(*std::move(released), large.revision());
+  }
+  if (large.empty()) large_.reset();
+}
+
+void AppliedWatchHub::OnReleased(LargeRevision::Released released, Revision revision) {
+  using Reason = LargeRevision::Released::Reason;
+  Watch* const watch = released.watch;
+  watch->where = Where::kNowhere;
+
+  const bool has_message = released.reason == Reason::kTooLarge || !released.events.empty();
+  if (has_message && !watch->sink->CanTake()) {
+    timeline_->FreeLater(std::make_shared<const std::vector<WatchEvent>>(std::move(released.events)));
+    Place(watch, Where::kBlocked);
+  } else if (released.reason == Reason::kDeferred) {
+    Place(watch, revision < keys().compact_revision() ? Where::kBehind : Where::kBeforeLargeRevision);
+  } else if (released.reason == Reason::kTooLarge) {
+    LogWarn("a watch is cancelled as compacted, because the events of revision " + std::to_string(revision) +
+            " do not fit into the memory that its space may use");
+    const std::unique_ptr<Watch> gone = Forget(watches_.find(watch->handle));
+    gone->sink->OnCompacted(gone->id, revision + 1);
+  } else {
+    watch->next = revision + 1;
+    PlaceByPosition(watch);
+    events_sent_ += released.events.size();
+    if (has_message) watch->sink->OnEvents(watch->id, revision, std::move(released.events));
+  }
+}
+
+void AppliedWatchHub::ReadHistory(Reader& reader, Revision from, Revision to) {
   if (timeline_->HistoryInMemory(from)) {
     store::HistoryChunk& history = reader.history.emplace(store::HistoryChunk{from, from, {}});
-    history.covered = timeline_->History(store::Model::kEtcd, from, delivered_, limits_.pump_events,
+    history.covered = timeline_->History(store::Model::kEtcd, from, to, limits_.pump_events,
                                          [&](const store::Event& event) { history.events.push_back(event); });
     return;
   }
   timeline_->LoadHistory(
-      store::Model::kEtcd, from, delivered_, limits_.pump_events, limits_.chunk_bytes,
+      store::Model::kEtcd, from, to, limits_.pump_events, limits_.chunk_bytes,
       [&reader, life = std::weak_ptr(timeline_life_), end_load = BeginLoad(reader)](Result<store::HistoryChunk> chunk) {
         const Status status = chunk.status();
         if (status.ok() && !life.expired()) reader.history = *std::move(chunk);
@@ -298,31 +448,19 @@ bool AppliedWatchHub::FindMissingPrevious(const WatchIndex& index, const std::ve
   if (reader.previous == nullptr) reader.previous = std::make_shared<store::ReadSet>();
   for (const store::Event& event : events) {
     bool wanted = false;
-    index.Find(event.kv.key.view(), [&](const Watch& watch) {
-      wanted = wanted || (watch.prev_kv && event.kv.mod_revision >= watch.next && !Filtered(watch, event.type));
-    });
-    if (wanted) PreviousOf(event, reader.previous.get());
+    index.Find(event.kv.key.view(),
+               [&](const Watch& watch) { wanted = wanted || (watch.prev_kv && watch.Wants(event)); });
+    if (wanted) PreviousOf(keys(), event, reader.previous.get());
   }
   return !reader.previous->missing.empty();
 }
 
-std::optional<store::KeyValue> AppliedWatchHub::PreviousOf(const store::Event& event, store::ReadSet* reads) const {
-  const Revision before = event.kv.mod_revision - 1;
-  if (before < keys().compact_revision()) return std::nullopt;
-  if (!event.replaced.empty()) {
-    store::KeyValue replaced = store::MustDecodePut(event.replaced);
-    if (replaced.mod_revision <= before) return replaced;  // Otherwise the transaction wrote the key twice.
-  }
-  return keys().Get(event.kv.key.view(), before, reads);
-}
-
 void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event, const Reader& reader) {
-  const Revision revision = event.kv.mod_revision;
   const auto place = static_cast<std::uint32_t>(batch_.size());
   bool wanted = false;
   bool previous_wanted = false;
   index.Find(event.kv.key.view(), [&](Watch& watch) {
-    if (revision < watch.next || Filtered(watch, event.type)) return;
+    if (!watch.Wants(event)) return;
     if (watch.due == 0) {
       due_.push_back({watch.handle, {}});
       watch.due = static_cast<std::uint32_t>(due_.size());
@@ -333,8 +471,8 @@ void AppliedWatchHub::Gather(WatchIndex& index, const store::Event& event, const
     previous_wanted = previous_wanted || watch.prev_kv;
   });
   if (!wanted) return;
-  batch_.push_back(
-      {{event.type, event.kv, event.model}, previous_wanted ? PreviousOf(event, reader.previous.get()) : std::nullopt});
+  batch_.push_back({{event.type, event.kv, event.model},
+                    previous_wanted ? PreviousOf(keys(), event, reader.previous.get()) : std::nullopt});
   // A revision is delivered whole, and one revision may have a million events for each of many watches.
   if (deliveries_ > 2 * limits_.deliveries) DeferHalf(index);
 }

@@ -4,11 +4,13 @@
 // Owned by Machine. Thread rule: the group's executor thread. Sinks may add and cancel watches from within their
 // callbacks.
 //
-// A watch is in one of three places:
+// A watch is in one of these places:
 //  - synced_: has everything up to delivered_ (or starts later); an applied event finds it through the index;
 //  - behind_: reads forward from Timeline::History, oldest position first, in batches that up to WatchLimits::group
 //  watches share;
-//  - blocked_: its sink was full; it keeps its position and goes to behind_ once the sink can take again.
+//  - blocked_: its sink was full; it keeps its position and goes to behind_ once the sink can take again;
+//  - before_large_ and large_: its next revision has too many events or previous values for one step
+//  (coord/large_revision.h). The hub collects one such revision at a time.
 // History and previous values may have to be loaded from disk. Three Readers load independently, so that a watch with a
 // long history to read delays neither the synced watches nor a watch that has only just fallen behind. One serves the
 // queue, one the oldest position in behind_, and one the newest position while the oldest waits for the disk.
@@ -24,6 +26,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -31,7 +34,9 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/flat_hash_map.h"
 #include "base/accounts.h"
+#include "coord/large_revision.h"
 #include "coord/watch.h"
 #include "coord/watch_index.h"
 #include "store/timeline.h"
@@ -40,21 +45,26 @@ namespace quorate::coord {
 
 class AppliedWatchHub final : public WatchHub {
  public:
-  explicit AppliedWatchHub(store::Timeline& timeline, const WatchLimits& limits = {});
+  explicit AppliedWatchHub(
+      store::Timeline& timeline, const WatchLimits& limits = {},
+      std::shared_ptr<MemoryAccount> account = std::make_shared<MemoryAccount>(std::make_shared<WorkingMemory>()));
 
   // Another keyspace takes the place of the present one: it may be far ahead, and its history may begin later.
   void Rebase(store::Timeline& timeline);
 
   // A transaction of `revision` was committed. Called for every revision, in order.
   void OnApplied(Revision revision, std::vector<store::Event> events);
+  void OnLargeRevision(Revision revision) { SkipTo(revision); }  // Its events must be read from history.
 
   WatchHandle Add(WatchRequest request, WatchSink* sink) override;
   void Cancel(WatchHandle watch) override;
   bool Synced(WatchHandle watch) const override;
+  bool Deliver() override;
   bool Pump() override;
   std::size_t size() const override { return watches_.size(); }
   Accounts accounts() const;
-  WatchStats stats() const { return {events_sent_, queued_events_, behind_.size() + blocked_.size()}; }
+  WatchStats stats() const { return {events_sent_, queued_events_, BehindCount() + blocked_count_}; }
+  std::uint64_t memory_bytes() const { return watch_bytes_; }  // Of the watches themselves.
   void SetWake(std::function<void()> wake) override { wake_ = std::move(wake); }
 
  private:
@@ -70,6 +80,10 @@ class AppliedWatchHub final : public WatchHub {
   };
   using Position = std::pair<Revision, WatchHandle>;
   using Watches = absl::btree_map<WatchHandle, std::unique_ptr<Watch>>;
+  struct BlockedSink {
+    WatchSink* sink = nullptr;
+    std::set<WatchHandle> watches;
+  };
   // Holds what was loaded from disk for events that are about to be gathered. It has at most one load in flight.
   struct Reader {
     bool loading = false;
@@ -81,7 +95,10 @@ class AppliedWatchHub final : public WatchHub {
   void Place(Watch* watch, Where where);
   void PlaceByPosition(Watch* watch);
   void TakeOut(Watch* watch);
+  void Block(const Watch& watch);
+  void RemoveFromBlocked(const Watch& watch);
   void Unblock();
+  std::size_t BehindCount() const { return behind_.size() + before_large_.size() + (large_ ? large_->size() : 0); }
   void TellCompacted();
   std::unique_ptr<Watch> Forget(Watches::iterator watch);
   void DispatchQueue();
@@ -92,13 +109,18 @@ class AppliedWatchHub final : public WatchHub {
   // Gathers one chunk of history for the watches from position `from` on, or starts to load what that needs. A chunk
   // that the reader already holds takes precedence over `from`.
   void CatchUp(Reader& reader, Revision from);
-  void ReadHistory(Reader& reader, Revision from);
+  void ReadHistory(Reader& reader, Revision from, Revision to);
+  void MoveToLargeRevision(Revision large);  // Moves the watches that are at this position.
+  void StartLargeRevision();
+  void AdvanceLargeRevision();
+  void OnReleased(LargeRevision::Released released, Revision revision);
+  bool HasLargeRevisionWork() const { return large_ ? !large_->is_loading() : !before_large_.empty(); }
+  bool WantsTooManyPreviousBytes(const std::vector<store::Event>& events) const;
   // Adds to the reader's missing records those previous values of `events` that a watch of `index` wants and that are
   // not in memory. Returns whether any record is missing.
   bool FindMissingPrevious(const WatchIndex& index, const std::vector<store::Event>& events, Reader& reader);
   // Marks the reader as loading, and returns the callback that ends the load.
   std::function<void(const Status&)> BeginLoad(Reader& reader);
-  std::optional<store::KeyValue> PreviousOf(const store::Event& event, store::ReadSet* reads) const;
   std::vector<Watch*> TakeGroup(Revision from);
   // Puts `event` into the batch, for the watches of `index` on its key that still want it.
   void Gather(WatchIndex& index, const store::Event& event, const Reader& reader);
@@ -109,6 +131,7 @@ class AppliedWatchHub final : public WatchHub {
   void DeliverTo(Watch* watch, const std::vector<std::uint32_t>& places);
 
   const WatchLimits limits_;
+  const std::shared_ptr<MemoryAccount> account_;
   store::Timeline* timeline_;
   std::shared_ptr<const bool> timeline_life_ = std::make_shared<const bool>(true);  // Replaced by Rebase.
   std::function<void()> wake_;
@@ -120,7 +143,15 @@ class AppliedWatchHub final : public WatchHub {
   WatchHandle last_handle_ = 0;
   WatchIndex synced_;
   std::set<Position> behind_;
-  std::set<WatchHandle> blocked_;
+  std::set<Position> before_large_;
+  std::optional<LargeRevision> large_;
+  // Sinks are numbered in the order in which they became full, because their addresses differ between equal runs.
+  std::map<std::uint64_t, BlockedSink> blocked_;
+  absl::flat_hash_map<const WatchSink*, std::uint64_t> blocked_sink_numbers_;
+  std::uint64_t last_sink_number_ = 0;
+  std::size_t blocked_count_ = 0;
+  bool may_unblock_ = false;  // Pump was called, and the full sinks have not been asked since.
+  std::uint64_t watch_bytes_ = 0;
   std::deque<Applied> queue_;
   std::size_t queued_events_ = 0;
   std::uint64_t events_sent_ = 0;

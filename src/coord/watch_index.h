@@ -22,7 +22,7 @@ namespace quorate::coord {
 // One block: key and end lie behind the object.
 class Watch {
  public:
-  enum class Where : std::uint8_t { kNowhere, kSynced, kBehind, kBlocked };
+  enum class Where : std::uint8_t { kNowhere, kSynced, kBehind, kBlocked, kBeforeLargeRevision, kInLargeRevision };
 
   static std::unique_ptr<Watch> Make(WatchHandle handle, const WatchRequest& request, WatchSink* sink);
   Watch(const Watch&) = delete;
@@ -31,6 +31,11 @@ class Watch {
 
   std::string_view key() const { return {reinterpret_cast<const char*>(this + 1), key_size_}; }
   std::string_view end() const { return {key().data() + key_size_, end_size_}; }  // as RangeRequest::end
+
+  // Whether the watch gets an event of one of its keys.
+  bool Wants(const store::Event& event) const {
+    return event.kv.mod_revision >= next && !(event.type == store::Event::Type::kPut ? no_put : no_delete);
+  }
 
   const WatchHandle handle;
   const std::int64_t id;

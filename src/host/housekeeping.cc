@@ -12,7 +12,6 @@ namespace {
 constexpr std::uint64_t kTickNs = 100'000'000;
 constexpr std::uint64_t kDozeNs = 60'000'000'000;
 constexpr std::uint64_t kBetweenNs = 500'000;  // from one due command to the next: as long as its work takes, about
-constexpr std::uint64_t kPostponeMaxNs = 30'000'000'000;
 // A wait for a commit counts as ordinary latency up to this length. If all of it paused the clock, nothing would ever
 // expire on slow disks.
 constexpr std::uint64_t kCommitLatencyMaxNs = 500 * kMillisecond;
@@ -35,7 +34,7 @@ Housekeeping::Housekeeping(const HostOptions& options, GroupBackend& backend, co
       clock_(clock),
       alive_(std::make_shared<const bool>(true)) {
   ScheduleTick();
-  backend_.machine().watches().SetWake([this] { PumpWatches(); });
+  backend_.machine().watches().SetWake([this] { PumpWatches(FullSinks::kSkip); });
 }
 
 Housekeeping::~Housekeeping() {
@@ -44,7 +43,7 @@ Housekeeping::~Housekeeping() {
 }
 
 void Housekeeping::OnApplied() {
-  PumpWatches();
+  PumpWatches(FullSinks::kSkip);
 }
 
 void Housekeeping::OnWake() {
@@ -61,38 +60,40 @@ void Housekeeping::ScheduleTick() {
   const std::uint64_t now_ns = clock_.MonotonicNs();
   const std::uint64_t into_ns = (now_ns + phase_ns_ + kBetweenNs) % kTickNs;
   const std::uint64_t delay_ns = every_ns + kBetweenNs - into_ns;
-  tick_due_ns_ = now_ns + delay_ns;
   timer_ = executor_.After(delay_ns, [this] { Tick(); });
+
+  const std::uint64_t overdue_ns = now_ns + delay_ns + kTickNs;
+  backend_.machine().ScheduleClockPause(now_ns, stall_clock_.Sample(now_ns, SampleStall(now_ns), overdue_ns));
 }
 
 void Housekeeping::Tick() {
   dozing_ = false;
-  PumpWatches();  // what a failed read left waiting
+  PumpWatches(FullSinks::kAskAgain);  // what a failed read left waiting
   ObserveMembers();
-  PauseClockIfStalled(clock_.MonotonicNs());
   DetectStandstill(clock_.MonotonicNs());
   ProposeDue();
   Publish();
   chores_();
-  UpdateStallWait(clock_.MonotonicNs());  // The long step may have been this one.
   ScheduleTick();
 }
 
 void Housekeeping::ObserveMembers() {
   if (!backend_.IsLeader() || backend_.machine().znodes().tree().sessions().empty()) return grace_.reset();
   if (grace_ == nullptr) grace_ = std::make_unique<SessionGrace>(election_ns_, pause_tolerance_ns_);
-  grace_->Observe(backend_.group(), backend_.peers(), clock_.MonotonicNs());
+  grace_->Observe(backend_.group(), backend_.peers(), backend_.machine().ClusterTimeAt(clock_.MonotonicNs()));
 }
 
 // While the group commits nothing, no client can renew. The leader may refuse because its disk is full, or too many
 // disks may hang. A refusal by another member is not seen here, because its clients can renew elsewhere.
-void Housekeeping::PauseClockIfStalled(std::uint64_t now_ns) {
+StallClock::Stall Housekeeping::SampleStall(std::uint64_t now_ns) {
   const replica::Group& group = backend_.group();
-  // During a bulk change, renewals commit but are not answered. During its flush, they are not even proposed.
-  const bool is_bulk = backend_.IsLeader() && (backend_.machine().is_preparing_bulk_change() || bulk_bytes_ != 0);
-  const LogIndex progress = is_bulk ? backend_.machine().applied() : group.decided();
-  const std::uint64_t added_ns = commit_stall_.Sample(now_ns, is_bulk || group.IsWaitingToCommit(), progress.value);
-  if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) backend_.machine().PauseClock(now_ns, added_ns);
+  commit_stall_.Sample(now_ns, group.IsWaitingToCommit(), group.decided().value);
+  if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) return StallClock::Stall::kNoCommit;
+
+  // During a long command, renewals commit but are not answered. During its flush, they are not even proposed.
+  const coord::Machine& machine = backend_.machine();
+  const bool is_busy = machine.is_applying_long_command() || machine.is_preparing_bulk_change() || bulk_bytes_ != 0;
+  return is_busy ? StallClock::Stall::kLongCommand : StallClock::Stall::kNone;
 }
 
 // Under heavy load, applying waits for flushes all the time, also for those of other groups. That is a standstill only
@@ -101,7 +102,7 @@ void Housekeeping::DetectStandstill(std::uint64_t now_ns) {
   const coord::Machine& machine = backend_.machine();
   if (std::exchange(flushed_, machine.flushed()) != machine.flushed()) ++storage_progress_->flushes;
   const std::uint64_t flushes = storage_progress_->flushes;
-  const bool holds_proposals = backend_.IsLeader() && machine.backlogged();
+  const bool holds_proposals = backend_.IsLeader() && machine.backlogged() && !machine.is_applying_long_command();
   const bool waits = backend_.group().IsWaitingForStorage() && !machine.is_preparing_bulk_change();
   apply_stall_.Sample(now_ns, waits || holds_proposals, machine.applied().value + flushes);
   const std::uint64_t flush_allowance_ns = UpdateFlushAllowance();
@@ -118,6 +119,8 @@ void Housekeeping::DetectStandstill(std::uint64_t now_ns) {
 // One command on millions of keys leaves a batch that even a good disk needs seconds for, on every member alike.
 std::uint64_t Housekeeping::UpdateFlushAllowance() {
   constexpr std::uint64_t kOrdinaryStepBytes = 48 << 20, kFlushBytesPerMillisecond = 16 << 10;
+  if (backend_.machine().is_applying_long_command()) return bulk_bytes_ / kFlushBytesPerMillisecond * kMillisecond;
+
   const std::uint64_t backlog = backend_.machine().backlog_bytes();
   const std::uint64_t before = std::exchange(backlog_bytes_, backlog);
   if (backlog > before + kOrdinaryStepBytes) bulk_bytes_ += backlog - before;
@@ -125,25 +128,14 @@ std::uint64_t Housekeeping::UpdateFlushAllowance() {
   return bulk_bytes_ / kFlushBytesPerMillisecond * kMillisecond;
 }
 
-// A leader stays in office through a long step of its event loop, but logs no renewal meanwhile. So nothing expires for
-// as long again as the step took. The bound lets expiry go on when one long step follows another.
-bool Housekeeping::UpdateStallWait(std::uint64_t now_ns) {
-  if (grace_ != nullptr && now_ns > tick_due_ns_ + kTickNs) grace_->RecordStall(tick_due_ns_ - kTickNs, now_ns);
-  if (now_ns > tick_due_ns_ + election_ns_) {
-    if (wait_until_ns_ == 0) waiting_since_ns_ = now_ns;
-    wait_until_ns_ = std::max(wait_until_ns_, now_ns + (now_ns - tick_due_ns_));
-  }
-  if (now_ns >= std::min(wait_until_ns_, waiting_since_ns_ + kPostponeMaxNs)) wait_until_ns_ = 0;
-  return wait_until_ns_ != 0;
-}
-
 // One round at a time: a leader that cannot get its commands decided must not pile up more of the same. What was
 // decided may have been a part only, as of many leases that end at once: the next follows soon, not with the next tick.
 void Housekeeping::ProposeDue() {
   const std::uint64_t now_ns = clock_.MonotonicNs();
-  if (UpdateStallWait(now_ns) || due_in_flight_ > 0) return;
+  if (due_in_flight_ > 0 || backend_.machine().is_applying_long_command()) return;
   std::vector<coord::Command> due = backend_.machine().Due(now_ns);
-  if (grace_ != nullptr) grace_->Adjust(backend_.group(), backend_.machine().znodes(), now_ns, &due);
+  if (grace_ != nullptr)
+    grace_->Adjust(backend_.group(), backend_.machine().znodes(), backend_.machine().ClusterTimeAt(now_ns), &due);
   for (coord::Command& command : due) {
     ++due_in_flight_;
     backend_.Propose({}, std::move(command),
@@ -170,20 +162,30 @@ void Housekeeping::Publish() {
                    });
 }
 
-void Housekeeping::PumpWatches() {
+// During a long command nothing is delivered. OnApplied follows its end, or else the next tick.
+void Housekeeping::PumpWatches(FullSinks full_sinks) {
+  coord::Machine& machine = backend_.machine();
+  asks_full_sinks_ = asks_full_sinks_ || full_sinks == FullSinks::kAskAgain;
+  if (machine.is_applying_long_command()) return;
+
   if (!delivering_ || !backend_.SinksLag()) {
-    delivering_ = backend_.machine().watches().Pump();
-    if (delivering_) PumpSoon();
+    delivering_ = std::exchange(asks_full_sinks_, false) ? machine.watches().Pump() : machine.watches().Deliver();
+    if (delivering_) PostPump();
   }
-  backend_.machine().locks().Pump();
+  machine.locks().Pump();
 }
 
 void Housekeeping::PumpSoon() {
+  asks_full_sinks_ = true;
+  PostPump();
+}
+
+void Housekeeping::PostPump() {
   if (std::exchange(pump_posted_, true)) return;
   executor_.Post([this, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired()) return;
     pump_posted_ = false;
-    PumpWatches();
+    PumpWatches(FullSinks::kSkip);
   });
 }
 

@@ -15,6 +15,7 @@
 #include "host/membership/catch_up_state.h"
 #include "host/options.h"
 #include "host/session_grace.h"
+#include "host/stall_clock.h"
 #include "host/stall_tracker.h"
 
 namespace quorate::host {
@@ -37,13 +38,14 @@ class Housekeeping {
   void ScheduleTick();
   void Tick();
   void ObserveMembers();
-  void PauseClockIfStalled(std::uint64_t now_ns);
+  StallClock::Stall SampleStall(std::uint64_t now_ns);
   void DetectStandstill(std::uint64_t now_ns);
   std::uint64_t UpdateFlushAllowance();
-  bool UpdateStallWait(std::uint64_t now_ns);  // Returns whether due commands must still wait.
   void ProposeDue();
   void Publish();
-  void PumpWatches();
+  enum class FullSinks : std::uint8_t { kSkip, kAskAgain };
+  void PumpWatches(FullSinks full_sinks);
+  void PostPump();
 
   const coord::PublishMember published_;  // what the cluster should know of this member
   const bool of_a_space_;
@@ -58,6 +60,7 @@ class Housekeeping {
   env::Executor& executor_;
   const env::Clock& clock_;
   std::unique_ptr<SessionGrace> grace_;  // null unless this member leads a group with ZooKeeper sessions
+  StallClock stall_clock_;
   StallTracker commit_stall_;
   StallTracker apply_stall_;
   LogIndex flushed_;
@@ -65,13 +68,11 @@ class Housekeeping {
   std::uint64_t backlog_bytes_ = 0;                     // At the last tick.
   std::uint64_t bulk_bytes_ = 0;                        // The part of the backlog that has arrived in very large steps.
   env::TimerId timer_ = 0;
-  std::uint64_t tick_due_ns_ = 0;
-  std::uint64_t waiting_since_ns_ = 0;
-  std::uint64_t wait_until_ns_ = 0;  // Due commands are postponed until then after a stall; 0 if they are not.
-  bool dozing_ = false;              // the timer is the long one
+  bool dozing_ = false;  // the timer is the long one
   bool publishing_ = false;
   bool pump_posted_ = false;
-  bool delivering_ = false;  // the last step left more to do
+  bool asks_full_sinks_ = false;  // At the next step of delivery.
+  bool delivering_ = false;       // the last step left more to do
   std::uint64_t due_in_flight_ = 0;
   std::shared_ptr<const bool> alive_;
 };

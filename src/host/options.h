@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/limits/working_memory.h"
 #include "base/result.h"
 #include "base/time_units.h"
 #include "coord/backend.h"
@@ -59,6 +60,7 @@ struct HostOptions {
   // The memory that this node may still use for a moment. All groups share it (host/growth_guard.h).
   std::shared_ptr<std::atomic<std::uint64_t>> memory_left_bytes =
       std::make_shared<std::atomic<std::uint64_t>>(UINT64_MAX);
+  std::shared_ptr<WorkingMemory> working_memory = std::make_shared<WorkingMemory>();  // The same, for large requests.
   // If set, returns the observer that writes a replica's changes to the node's journal.
   std::function<std::shared_ptr<coord::ChangeObserver>(GroupId, const std::string& space)> observe_changes;
 

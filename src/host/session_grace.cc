@@ -11,7 +11,6 @@ namespace quorate::host {
 namespace {
 
 constexpr std::size_t kTicksToAcknowledge = 3;
-constexpr std::size_t kStallsKept = 64;
 
 }  // namespace
 
@@ -20,27 +19,10 @@ SessionGrace::SessionGrace(std::uint64_t election_ns, std::uint64_t pause_tolera
     : cut_off_serves_ns_(4 * election_ns + coord::ZnodeLeaderlessTimeoutNs(election_ns)),
       pause_tolerance_ns_(pause_tolerance_ns) {}
 
-void SessionGrace::RecordStall(std::uint64_t begin_ns, std::uint64_t end_ns) {
-  for (; !stalls_.empty() && stalls_.back().end_ns >= begin_ns; stalls_.pop_back())
-    begin_ns = std::min(begin_ns, stalls_.back().begin_ns);
-  stalls_.push_back({begin_ns, end_ns});
-  if (stalls_.size() <= kStallsKept) return;
-  // Merging the two oldest stalls can only make a session expire later.
-  stalls_[1].begin_ns -= stalls_[0].end_ns - stalls_[0].begin_ns;
-  stalls_.pop_front();
-}
-
-// A leader with sessions regularly proposes the cluster time, so it always notices a quorum that does not answer.
-void SessionGrace::ObserveCommits(const replica::Group& group, std::uint64_t now_ns) {
-  if (proposing_ns_ && recent_commits_.back() == group.decided()) RecordStall(*proposing_ns_, now_ns);
-  const bool waiting = group.status().proposals_pending > 0 || group.IsWaitingToCommit();
-  proposing_ns_ = waiting ? std::optional(now_ns) : std::nullopt;
+void SessionGrace::Observe(const replica::Group& group, const PeerTable& peers, std::uint64_t now_ns) {
   recent_commits_.push_back(group.decided());
   if (recent_commits_.size() > kTicksToAcknowledge + 1) recent_commits_.erase(recent_commits_.begin());
-}
 
-void SessionGrace::Observe(const replica::Group& group, const PeerTable& peers, std::uint64_t now_ns) {
-  ObserveCommits(group, now_ns);
   const LogIndex expected = recent_commits_.size() > kTicksToAcknowledge ? recent_commits_.front() : LogIndex();
   std::map<ReplicaId, Contact> before = std::exchange(contacts_, {});
   for (const auto& [id, progress] : group.progress()) {
@@ -59,7 +41,7 @@ void SessionGrace::Observe(const replica::Group& group, const PeerTable& peers, 
 
 void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& znodes, std::uint64_t now_ns,
                           std::vector<coord::Command>* due) {
-  if (contacts_.empty() && !lost_ns_ && stalls_.empty()) return;  // This is the only member.
+  if (contacts_.empty() && !lost_ns_) return;  // This is the only member.
   const auto hold_back = [&](std::int64_t id) {
     const std::optional<std::uint64_t> timeout_ms = znodes.TimeoutMs(SessionId(static_cast<std::uint64_t>(id)));
     if (!timeout_ms) return false;
@@ -71,7 +53,7 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
   for (coord::Command& command : *due) {
     if (auto* expire = std::get_if<coord::ExpireRequest>(&command.body)) std::erase_if(expire->leases, hold_back);
   }
-  ScheduleExpiries(group, now_ns);
+  ScheduleExpiries(group);
   coord::ExpireRequest expired;  // Apply skips the sessions that were renewed in the meantime.
   while (!postponed_until_.empty() && postponed_until_.begin()->first <= now_ns &&
          expired.leases.size() < coord::Expiry::kLeasesMax) {
@@ -81,7 +63,7 @@ void SessionGrace::Adjust(const replica::Group& group, const coord::ZnodeFeed& z
   if (!expired.leases.empty()) due->push_back({{}, std::move(expired)});
 }
 
-void SessionGrace::ScheduleExpiries(const replica::Group& group, std::uint64_t now_ns) {
+void SessionGrace::ScheduleExpiries(const replica::Group& group) {
   if (unconfirmed_.empty()) return;
   LogIndex acknowledged = unconfirmed_.back().entry;
   for (const auto& [id, progress] : group.progress()) {
@@ -91,9 +73,7 @@ void SessionGrace::ScheduleExpiries(const replica::Group& group, std::uint64_t n
     }
   }
   for (; !unconfirmed_.empty() && unconfirmed_.front().entry <= acknowledged; unconfirmed_.pop_front()) {
-    const std::uint64_t timeout_ns = unconfirmed_.front().timeout_ns;
-    postponed_until_.emplace(std::max(ExpiryAfterLoss(timeout_ns), ExpiryAfterStalls(timeout_ns, now_ns)),
-                             unconfirmed_.front().session);
+    postponed_until_.emplace(ExpiryAfterLoss(unconfirmed_.front().timeout_ns), unconfirmed_.front().session);
   }
 }
 
@@ -103,14 +83,6 @@ std::uint64_t SessionGrace::ExpiryAfterLoss(std::uint64_t timeout_ns) const {
   for (const auto& [id, until_ns] : waits_until_ns_) waits_until_ns = std::max(waits_until_ns, until_ns);
   // A member that cannot renew drops a client that pings within two thirds of the timeout (session_deadline.h).
   return std::min(waits_until_ns + cut_off_serves_ns_, *lost_ns_ + timeout_ns * 2 / 3) + timeout_ns;
-}
-
-std::uint64_t SessionGrace::ExpiryAfterStalls(std::uint64_t timeout_ns, std::uint64_t now_ns) const {
-  std::uint64_t stalled_ns = 0;
-  for (const Stall& stall : stalls_) {
-    if (stall.end_ns + timeout_ns > now_ns) stalled_ns += stall.end_ns - stall.begin_ns;
-  }
-  return stalled_ns == 0 ? 0 : std::min(now_ns + stalled_ns, stalls_.back().end_ns + timeout_ns);
 }
 
 }  // namespace quorate::host

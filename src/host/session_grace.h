@@ -1,5 +1,4 @@
-// SessionGrace postpones the expiry of ZooKeeper sessions after the leader has lost contact with a member, or has
-// been unable to commit renewals.
+// SessionGrace postpones the expiry of ZooKeeper sessions after the leader has lost contact with a member.
 //
 // A member answers its clients at once and logs their renewals a little later. If the member dies in between, the
 // logged deadline is less than one timeout after the last answer. The leader does not know which sessions were on that
@@ -11,11 +10,8 @@
 // member that fails again and again cannot keep it alive. A new leader renews all sessions (coord::ZnodePeriodicTasks),
 // and counts every absent member as just lost.
 //
-// Nobody can renew a session while the leader's thread is stalled, or while the leader waits for a paused quorum. A
-// session that falls due is therefore postponed by the length of the stalls within its last timeout.
-//
-// Runs on the main thread for the system group, and on the space's strand for any other group. All times come from the
-// monotonic clock.
+// Runs on the main thread for the system group, and on the space's strand for any other group. All times are cluster
+// time, so a stall does not count (host/stall_clock.h).
 #pragma once
 
 #include <cstdint>
@@ -37,9 +33,6 @@ class SessionGrace {
  public:
   SessionGrace(std::uint64_t election_ns, std::uint64_t pause_tolerance_ns);
 
-  // Records a period in which no renewal could commit. Periods may overlap, and must be reported as they end.
-  void RecordStall(std::uint64_t begin_ns, std::uint64_t end_ns);
-
   // Call at every tick while this member leads. A member is lost if its link is down, or if it has not acknowledged
   // an entry that was committed a few ticks ago. The second rule notices a machine that fell silent.
   void Observe(const replica::Group& group, const PeerTable& peers, std::uint64_t now_ns);
@@ -49,12 +42,10 @@ class SessionGrace {
               std::vector<coord::Command>* due);
 
  private:
-  void ObserveCommits(const replica::Group& group, std::uint64_t now_ns);
   // Decides the time of expiry for each unconfirmed session whose entry all members in contact have acknowledged.
-  void ScheduleExpiries(const replica::Group& group, std::uint64_t now_ns);
-  // These return the earliest time of expiry for a session that falls due now, or 0 if it need not wait.
+  void ScheduleExpiries(const replica::Group& group);
+  // Returns the earliest time of expiry for a session that falls due now, or 0 if it need not wait.
   std::uint64_t ExpiryAfterLoss(std::uint64_t timeout_ns) const;
-  std::uint64_t ExpiryAfterStalls(std::uint64_t timeout_ns, std::uint64_t now_ns) const;
 
   struct Unconfirmed {
     std::int64_t session;
@@ -65,16 +56,9 @@ class SessionGrace {
     bool linked = true;
     bool acknowledges = true;
   };
-  struct Stall {
-    std::uint64_t begin_ns;
-    std::uint64_t end_ns;
-  };
-
   const std::uint64_t cut_off_serves_ns_;  // How long a member may answer clients once it stops waiting for its leader.
   const std::uint64_t pause_tolerance_ns_;
   std::map<ReplicaId, std::uint64_t> waits_until_ns_;  // How long each lost member may take its leader for paused.
-  std::deque<Stall> stalls_;                           // The latest ones, oldest first. They do not overlap.
-  std::optional<std::uint64_t> proposing_ns_;          // The previous tick, if proposals were in flight then.
   std::map<ReplicaId, Contact> contacts_;
   std::vector<LogIndex> recent_commits_;  // The commit index at the last few ticks, oldest first.
   std::optional<std::uint64_t> lost_ns_;  // When the last loss was noticed.

@@ -15,8 +15,8 @@ namespace quorate::host {
 
 class StallTracker {
  public:
-  // `progress` is any number that changes when the work advances. Returns the time that this sample added to the stall.
-  std::uint64_t Sample(std::uint64_t now_ns, bool waiting, std::uint64_t progress) {
+  // `progress` is any number that changes when the work advances.
+  void Sample(std::uint64_t now_ns, bool waiting, std::uint64_t progress) {
     constexpr std::uint64_t kGapMaxNs = 200 * kMillisecond;
     const bool stalled = waiting && was_waiting_ && progress == progress_;
     const std::uint64_t added_ns = stalled ? std::min(now_ns - sampled_ns_, kGapMaxNs) : 0;
@@ -24,7 +24,6 @@ class StallTracker {
     was_waiting_ = waiting;
     progress_ = progress;
     sampled_ns_ = now_ns;
-    return added_ns;
   }
 
   std::uint64_t stalled_ns() const { return stalled_ns_; }

@@ -6,6 +6,8 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
+#include "net/reactor.h"
+
 namespace quorate::net {
 namespace {
 
@@ -51,10 +53,10 @@ class Wire final : public TlsWire {
 
 }  // namespace
 
-class TlsStream::Impl final : public StreamEvents, public std::enable_shared_from_this<Impl> {
+class TlsStream::Impl final : public StreamEvents, public Flushable, public std::enable_shared_from_this<Impl> {
  public:
   Impl(Reactor& reactor, std::unique_ptr<Stream> below)
-      : context_(&reactor.context()), below_(std::move(below)), wire_(*below_) {}
+      : reactor_(&reactor), context_(&reactor.context()), below_(std::move(below)), wire_(*below_) {}
 
   void Begin(std::unique_ptr<TlsSession> session, bool names) {
     session_ = std::move(session);
@@ -133,6 +135,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
   }
 
   void Attach(Reactor& reactor) {
+    reactor_ = &reactor;
     context_ = &reactor.context();
     below_->Attach(reactor);
   }
@@ -181,7 +184,12 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     if (!std::exchange(shaking_, true)) Shake();
   }
 
+  // A step of a handshake can take milliseconds, so each turn of the loop runs only one.
   void Shake() {
+    if (!over()) reactor_->QueueBulk(shared_from_this());
+  }
+
+  void FlushNow() override {
     if (over()) return;
     switch (session_->Handshake().state) {
       case TlsSession::State::kWantRead:
@@ -210,6 +218,7 @@ class TlsStream::Impl final : public StreamEvents, public std::enable_shared_fro
     if (writer != nullptr && !closed_) writer->OnWritable();
   }
 
+  Reactor* reactor_;
   boost::asio::io_context* context_;
   std::unique_ptr<Stream> below_;
   Wire wire_;

@@ -37,7 +37,7 @@ void ApplyQueue::Push(std::vector<consensus::Entry> entries) {
 }
 
 bool ApplyQueue::Run(const Executed& executed) {
-  if (queue_.empty() || paused_) return false;
+  if (queue_.empty() || (paused_ && !first_task_)) return false;
   const LogIndex before = machine_.applied();
   std::uint64_t now_ns = clock_.MonotonicNs();
   const std::uint64_t slice_end_ns = now_ns + kSliceNs;
@@ -51,19 +51,31 @@ bool ApplyQueue::Run(const Executed& executed) {
     if (queue_.front().index > expected_ && queue_.size() > 1) AnnounceNext();
     const std::uint64_t started_ns = first_started_ns_.value_or(now_ns);
     first_started_ns_ = started_ns;
-    if (!Prepared(queue_.front())) break;
+    const bool was_suspended = first_task_.has_value();
+    if (!AdvanceFirst()) {
+      if (first_task_) first_work_ns_ += clock_.MonotonicNs() - now_ns;
+      break;
+    }
     ++count;
+
     const consensus::Entry entry = std::move(queue_.front());
     bytes_ -= SizeOf(entry);
     queue_.pop_front();
-    std::unique_ptr<Outcome> outcome = machine_.Apply(entry);
-    CHECK(machine_.applied() == entry.index);
-    if (outcome != nullptr)
-      outcome->times = {.apply_ns = clock_.MonotonicNs() - now_ns, .disk_ns = now_ns - started_ns};
-    executed(entry, std::move(outcome));
+    const std::uint64_t earlier_work_ns = std::exchange(first_work_ns_, 0);
+    if (first_outcome_ != nullptr) {
+      first_outcome_->times = {.apply_ns = earlier_work_ns + clock_.MonotonicNs() - now_ns,
+                               .disk_ns = now_ns - started_ns - earlier_work_ns};
+    }
+    executed(entry, std::move(first_outcome_));
     first_started_ns_.reset();
     now_ns = clock_.MonotonicNs();
     if (now_ns > started_ns + kSlowApplyNs) ++slow_applies_;
+
+    // The reads that have waited for this entry get their turn before the next one.
+    if (was_suspended) {
+      if (!queue_.empty()) wake_();
+      break;
+    }
   }
   return machine_.applied() != before;
 }
@@ -78,8 +90,35 @@ void ApplyQueue::AnnounceNext() {
   machine_.Expect(std::span(next).first(count));
 }
 
-bool ApplyQueue::Prepared(const consensus::Entry& entry) {
+bool ApplyQueue::AdvanceFirst() {
   if (waiting_) return false;
+
+  if (!first_task_) {
+    if (const std::optional<std::uint64_t> slice_work = machine_.SliceWorkFor(queue_.front())) {
+      first_task_.emplace(*slice_work, [this] { PrepareAndApplyFirst(); });
+    }
+  }
+
+  if (!first_task_) {
+    PrepareAndApplyFirst();
+  } else if (first_task_->RunSlice()) {
+    first_task_.reset();
+  } else {
+    QUORATE_PROBE(replica_entry_takes_several_slices);
+    wake_();
+  }
+  return !first_task_ && machine_.applied() == queue_.front().index;
+}
+
+void ApplyQueue::PrepareAndApplyFirst() {
+  const consensus::Entry& entry = queue_.front();
+  if (!Prepared(entry)) return;
+
+  first_outcome_ = machine_.Apply(entry);
+  CHECK(machine_.applied() == entry.index);
+}
+
+bool ApplyQueue::Prepared(const consensus::Entry& entry) {
   if (machine_.Prepare(entry, ready_)) return true;
   if (QUORATE_BUG(replica_skips_prepare_wait)) return true;
   QUORATE_PROBE(replica_apply_waits_for_cold_data);
@@ -89,6 +128,7 @@ bool ApplyQueue::Prepared(const consensus::Entry& entry) {
 
 void ApplyQueue::StopWaiting() {
   first_started_ns_.reset();
+  first_work_ns_ = 0;
   waiting_ = false;
   ready_ = [this, generation = ++generation_, alive = std::weak_ptr<const bool>(alive_)] {
     if (alive.expired() || generation != generation_) return;
@@ -98,6 +138,10 @@ void ApplyQueue::StopWaiting() {
 }
 
 void ApplyQueue::Block(LogIndex upto) {
+  // The snapshot covers a long entry that is under way, so nobody learns its outcome.
+  first_task_.reset();
+  first_outcome_.reset();
+
   blocked_ = true;
   decided_ = std::max(decided_, upto);
   StopWaiting();  // the machine forgets what it had prepared when the installation begins

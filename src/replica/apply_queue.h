@@ -6,9 +6,11 @@
 //
 // Invariants:
 //  1. Entries are executed in index order, each once, and only when Prepare said so.
-//  2. Nothing is executed while blocked or paused.
+//  2. No entry begins while blocked or paused.
 //  3. A turn executes at most kSliceEntries, and starts no entry after kSliceNs. So neither a long replay nor a run of
 //     expensive entries keeps heartbeats waiting.
+//  4. An entry that may be long runs in a SlicedTask, one slice per Run. It is never abandoned half done: Block and the
+//     destructor finish it in one step.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +21,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/sliced_task.h"
 #include "consensus/core.h"
 #include "env/clock.h"
 #include "replica/state_machine.h"
@@ -59,6 +62,8 @@ class ApplyQueue {
 
  private:
   void AnnounceNext();
+  bool AdvanceFirst();  // Returns whether the first entry is applied now.
+  void PrepareAndApplyFirst();
   bool Prepared(const consensus::Entry& entry);
   void StopWaiting();
   void PopFront();
@@ -78,6 +83,10 @@ class ApplyQueue {
   std::uint64_t generation_ = 0;  // calls of Prepare for entries that were dropped since are told by it
   std::function<void()> ready_;   // what Prepare calls, of this generation
   std::shared_ptr<const bool> alive_;
+
+  std::unique_ptr<Outcome> first_outcome_;
+  std::uint64_t first_work_ns_ = 0;       // The time of the first entry's earlier slices.
+  std::optional<SlicedTask> first_task_;  // It is the last field, because its body uses the others.
 };
 
 }  // namespace quorate::replica

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -67,6 +68,9 @@ class StateMachine {
   virtual ~StateMachine() = default;
   // A hint: these come soon. What they will touch may be fetched into the processor's cache, all at once.
   virtual void Expect(std::span<const consensus::Entry* const>) {}
+  // If this returns a number, Prepare and Apply may be long for `entry`. They are then called in a SlicedTask with
+  // slices of that much work. REQUIRES `entry` to be the one after applied().
+  virtual std::optional<std::uint64_t> SliceWorkFor(const consensus::Entry& /*entry*/) { return std::nullopt; }
   // Whether everything that Apply(entry) may read is in memory. If not, it is being loaded (or the machine waits for
   // its engine to catch up), and `ready` is called once, later: then ask again. REQUIRES `entry` to be the one after
   // applied(); once prepared, it stays so until it is applied.

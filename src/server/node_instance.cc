@@ -457,7 +457,8 @@ class NodeInstanceImpl final : public NodeInstance {
     coord::MachineOptions options;
     options.memory_bytes = config_.memory_bytes - config_.memory_bytes / kEngineCacheShare;
     options.buffer = options.buffer.ScaledFor(config_.memory_bytes);
-    options.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
+    options.working_memory = working_memory_;
+    options.reads.answer_bytes_max = std::max(kAnswerBytesMin, config_.memory_bytes / kAnswerShare);
     options.may_hold_both_states = std::bind_front(&NodeInstanceImpl::MayHoldBothStates, this);
     if (config_.zookeeper) options.reap_znodes_every_ns = config_.zookeeper->reap_interval_ms * 1'000'000;
     options.open_progress = [this, said_ns = clock_.MonotonicNs()](std::uint64_t records, std::uint64_t of) mutable {
@@ -510,6 +511,7 @@ class NodeInstanceImpl final : public NodeInstance {
     const auto switched_at = SwitchedAt(config_.token);
     has_only_converted_data_ = switched_at && opened_->applied().value <= switched_at->second;
     host::HostOptions options;
+    options.working_memory = working_memory_;
     options.has_converted_data = has_only_converted_data_;
     options.cluster = config_.cluster;
     options.group = GroupOptions();
@@ -748,6 +750,7 @@ class NodeInstanceImpl final : public NodeInstance {
   std::unique_ptr<env::Transport> wrapped_transport_;  // the group's way to it, when there is one
   std::optional<Keyspace> keyspace_;
   std::unique_ptr<store::RocksStore> store_;
+  const std::shared_ptr<WorkingMemory> working_memory_ = std::make_shared<WorkingMemory>();
   std::unique_ptr<store::Engine> engine_;
   std::unique_ptr<coord::Machine> opened_;  // until the host has it
   std::unique_ptr<JournalThread> journal_;

@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t kRetryNs = 500'000'000;
 constexpr std::size_t kChunkBytesMax = 4 << 20;  // Long keys must not use up the memory that a full node has left.
 constexpr std::size_t kRowsPerWrittenRecord = 2;
+constexpr std::uint64_t kExtraStepRowsMax = 8'192;  // One command may have written a million records.
 constexpr std::size_t kPrefetchRows = KeyIndex::kFindBatchKeys;
 
 }  // namespace
@@ -70,6 +71,7 @@ void Compactor::BeginPass() {
     if (alive.expired()) return;
     if (!status.ok()) return Retry([this] { BeginPass(); });
     written_at_step_ = timeline_.records_written;
+    owed_rows_ = 0;
     ReadChunk();
   });
 }
@@ -127,10 +129,18 @@ void Compactor::ReadChunk() {
 // a fraction of the time that writing them took.
 std::size_t Compactor::TakeStepRows() {
   const std::uint64_t written = timeline_.records_written - std::exchange(written_at_step_, timeline_.records_written);
-  return timeline_.rows.compaction_step + kRowsPerWrittenRecord * written;
+  owed_rows_ += kRowsPerWrittenRecord * written;
+  const std::uint64_t extra_rows = std::min(owed_rows_, kExtraStepRowsMax);
+  owed_rows_ -= extra_rows;
+  return timeline_.rows.compaction_step + extra_rows;
 }
 
 void Compactor::RunStep(std::shared_ptr<const Chunk> chunk, std::size_t from) {
+  if (timeline_.buffer.in_long_entry()) {
+    timeline_.buffer.AfterLongEntry(timeline_.lifetime.Guard([this, chunk, from] { RunStep(chunk, from); }));
+    return;
+  }
+
   const std::vector<Row>& rows = chunk->rows;
   const std::size_t to = std::min(rows.size(), from + TakeStepRows());
   Step step;

@@ -69,6 +69,7 @@ class Compactor {
   Revision at_ = 0;
   Revision next_ = 0;                  // not yet read
   std::uint64_t written_at_step_ = 0;  // TimelineState::records_written at the last step.
+  std::uint64_t owed_rows_ = 0;        // The steps so far should have examined this many more, to keep pace.
   std::uint64_t records_removed_ = 0;
 };
 

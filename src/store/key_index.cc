@@ -4,6 +4,7 @@
 #include <array>
 #include <bit>
 #include <cstring>
+#include <limits>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -18,6 +19,9 @@ namespace {
 
 constexpr std::uint64_t kAllocationBytes = 16;  // of the allocator, about, for each object
 constexpr std::uint64_t kOrderedBytes = 12;     // a pointer in a tree whose nodes are three quarters full
+
+constexpr std::size_t kUnshardedKeysMax = 28'000;  // A table of 32,767 slots holds a few more.
+constexpr int kShardBits = 6;
 
 struct SortEntry {
   std::uint64_t digit = 0;  // Eight bytes of the key, padded with zeros. They compare like the bytes.
@@ -138,9 +142,21 @@ KeyIndex::~KeyIndex() {
   for (KeyHistory* history : unordered_) delete history;
 }
 
+// The tables use the lower bits of the hash.
+std::size_t KeyIndex::ShardOf(const HashedKey& key) const {
+  return (key.hash >> (std::numeric_limits<std::size_t>::digits - kShardBits)) & (by_key_.size() - 1);
+}
+
+void KeyIndex::SplitIntoShards() {
+  const std::vector<HashTable> whole = std::exchange(by_key_, std::vector<HashTable>(std::size_t{1} << kShardBits));
+  for (KeyHistory* history : whole.front()) by_key_[ShardOf(Hashed(history->key()))].insert(history);
+}
+
 KeyHistory* KeyIndex::Find(std::string_view key) const {
-  const auto found = by_key_.find(key);
-  return found == by_key_.end() ? nullptr : *found;
+  const HashedKey hashed = Hashed(key);
+  const HashTable& table = by_key_[ShardOf(hashed)];
+  const auto found = table.find(hashed);
+  return found == table.end() ? nullptr : *found;
 }
 
 bool KeyIndex::Equal::operator()(const KeyHistory* history, const PrefetchProbe& probe) const {
@@ -156,16 +172,18 @@ bool KeyIndex::Equal::operator()(const KeyHistory* history, const PrefetchProbe&
 std::array<KeyHistory*, KeyIndex::kFindBatchKeys> KeyIndex::FindAll(std::span<const std::string_view> keys) const {
   CHECK(keys.size() <= kFindBatchKeys);
   std::array<HashedKey, kFindBatchKeys> hashed;
+  std::array<const HashTable*, kFindBatchKeys> tables{};
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    hashed[i] = {keys[i], Hash{}(keys[i])};
-    by_key_.prefetch(hashed[i]);
+    hashed[i] = Hashed(keys[i]);
+    tables[i] = &by_key_[ShardOf(hashed[i])];
+    tables[i]->prefetch(hashed[i]);
   }
-  for (std::size_t i = 0; i < keys.size(); ++i) std::ignore = by_key_.find(PrefetchProbe{hashed[i]});
+  for (std::size_t i = 0; i < keys.size(); ++i) std::ignore = tables[i]->find(PrefetchProbe{hashed[i]});
 
   std::array<KeyHistory*, kFindBatchKeys> histories{};
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const auto found = by_key_.find(hashed[i]);
-    if (found == by_key_.end()) continue;
+    const auto found = tables[i]->find(hashed[i]);
+    if (found == tables[i]->end()) continue;
     histories[i] = *found;
     histories[i]->ExpectCount();
   }
@@ -177,7 +195,8 @@ std::array<KeyHistory*, KeyIndex::kFindBatchKeys> KeyIndex::FindAll(std::span<co
 
 void KeyIndex::Insert(std::unique_ptr<KeyHistory> history) {
   CHECK(history->newest().revision != 0);
-  const bool fresh = by_key_.insert(history.get()).second;
+  if (++size_ > kUnshardedKeysMax && by_key_.size() == 1) SplitIntoShards();
+  const bool fresh = by_key_[ShardOf(Hashed(history->key()))].insert(history.get()).second;
   CHECK(fresh) << "a key of " << history->key().size() << " bytes is indexed twice";
   key_bytes_ += history->key().size();
   // The table doubles when it is seven eighths full, and never shrinks.
@@ -201,7 +220,10 @@ void KeyIndex::EndLoad() {
 
 void KeyIndex::Erase(KeyHistory* history) {
   ordered_.erase(ordered_.find(history->key()));
-  by_key_.erase(by_key_.find(history->key()));
+  const HashedKey hashed = Hashed(history->key());
+  HashTable& table = by_key_[ShardOf(hashed)];
+  table.erase(table.find(hashed));
+  --size_;
   key_bytes_ -= history->key().size();
   delete history;
 }

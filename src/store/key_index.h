@@ -22,6 +22,7 @@
 #include "absl/container/btree_set.h"
 #include "absl/container/flat_hash_set.h"
 #include "base/ids.h"
+#include "store/keyspace.h"
 #include "store/record.h"
 
 namespace quorate::store {
@@ -39,13 +40,6 @@ struct [[gnu::packed]] alignas(4) Point {
   RecordKey key() const { return {revision, sub}; }
 };
 static_assert(sizeof(Point) == 20);
-
-// What the newest record says besides its value; of a tombstone: nothing.
-struct NewestMeta {
-  Revision create = 0;
-  std::int64_t version = 0;
-  std::int64_t lease = 0;
-};
 
 // Points in ascending order; 8 bytes while there are none. They lie behind their count, which takes the place of one.
 class Points {
@@ -123,7 +117,7 @@ class KeyIndex {
   void EndLoad();
   bool is_loading() const { return is_loading_; }
   void Erase(KeyHistory* history);
-  std::size_t size() const { return by_key_.size(); }
+  std::size_t size() const { return size_; }
   // What all of it takes: counted for the objects, estimated for the two structures.
   std::uint64_t memory_bytes() const;
   // A history's points became more or fewer by `change`.
@@ -145,6 +139,19 @@ class KeyIndex {
       } else if (!visit(static_cast<const KeyHistory&>(**it))) {
         return;
       }
+    }
+  }
+
+  // Like ForEach, in descending order. REQUIRES that `end` is not empty.
+  template <class Visit>
+  void ForEachDescending(std::string_view key, std::string_view end, Visit&& visit) const {
+    const bool is_open = end == std::string_view("\0", 1);
+    if (!is_open && end <= key) return;
+
+    const auto first = ordered_.lower_bound(key);
+    for (auto it = is_open ? ordered_.end() : ordered_.lower_bound(end); it != first;) {
+      --it;
+      if (!visit(static_cast<const KeyHistory&>(**it))) return;
     }
   }
 
@@ -180,7 +187,15 @@ class KeyIndex {
     std::size_t operator()(const PrefetchProbe& probe) const { return probe.wanted.hash; }
   };
 
-  absl::flat_hash_set<KeyHistory*, Hash, Equal> by_key_;
+  using HashTable = absl::flat_hash_set<KeyHistory*, Hash, Equal>;
+
+  static HashedKey Hashed(std::string_view key) { return {key, Hash{}(key)}; }
+  std::size_t ShardOf(const HashedKey& key) const;
+  void SplitIntoShards();
+
+  // A hash table grows in one step, so a large index has several. Their number is a power of two.
+  std::vector<HashTable> by_key_ = std::vector<HashTable>(1);
+  std::size_t size_ = 0;
   absl::btree_set<KeyHistory*, Less> ordered_;  // owns
   std::vector<KeyHistory*> unordered_;          // Owns the keys until EndLoad.
   bool is_loading_ = false;

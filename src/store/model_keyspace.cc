@@ -7,26 +7,18 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/sliced_task.h"
+#include "store/range_planner.h"
 
 namespace quorate::store {
 namespace {
 
-constexpr std::uint64_t kResponseOverheadBytes = 80;  // Per key in a response, on top of its key and value.
+constexpr std::size_t kLowerBoundEntriesMax = 16'384;
 
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
   if (model != Model::kEtcd) key += static_cast<char>(model);
   return key;
-}
-
-// Returns the newest version of a live key of etcd's model, with the size of its value in the place of the value.
-KeyValue WithoutValue(const KeyHistory& history) {
-  const NewestMeta& meta = history.meta();
-  const Point& point = history.newest();
-  KeyValue kv{Bytes::Copy(history.key()), {}, meta.create, point.revision, meta.version, meta.lease};
-  const std::size_t header_bytes = PutHeaderSize(history.key(), meta.create, point.revision, meta.version, meta.lease);
-  kv.unread_value_bytes = static_cast<std::uint32_t>(point.record_size - header_bytes);
-  return kv;
 }
 
 }  // namespace
@@ -37,7 +29,7 @@ Status ModelKeyspace::Load(const EngineView& view) {
 
 // Once an open transaction has written, its revision is readable too.
 void ModelKeyspace::CheckReadable(Revision at) const {
-  const Revision newest = timeline().revision + (timeline().transaction.events.empty() ? 0 : 1);
+  const Revision newest = timeline().revision + (timeline().transaction.records == 0 ? 0 : 1);
   const bool is_kept = state_.compact_revision <= at || state_.pins.OldestNeeded(state_.compact_revision) <= at;
   CHECK(is_kept && at <= newest) << "read at revision " << at << ", but the readable revisions are "
                                  << state_.compact_revision << " to " << newest;
@@ -54,47 +46,28 @@ std::optional<KeyValue> ModelKeyspace::Get(std::string_view key, Revision at, Re
   return MustDecodePut(*record);
 }
 
-// Returns a record without its value and model data. Needs no record lookup if the record is the key's newest, or was
-// replaced by the open transaction.
-std::optional<KeyValue> ModelKeyspace::KeyOnly(const KeyHistory& history, const Point& point, ReadSet* reads) const {
-  const bool newest = &point == &history.newest();
-  const NewestMeta* meta = newest ? &history.meta() : timeline().transaction.MetaOf(point.key());
-  if (meta != nullptr) {
-    return KeyValue{Bytes::Copy(history.key()), {}, meta->create, point.revision, meta->version, meta->lease, {}};
-  }
-  const std::optional<Bytes> record = timeline().FindRecord(history, point, reads);
-  if (!record) return std::nullopt;
-  KeyValue kv = MustDecodePut(*record);
-  kv.value = Bytes();
-  kv.own = Bytes();
-  return kv;
+std::optional<KeyValue> ModelKeyspace::GetMeta(std::string_view key) const {
+  const KeyHistory* history = state_.index.Find(key);
+  if (history == nullptr || !history->alive()) return std::nullopt;
+
+  const NewestMeta& meta = history->meta();
+  return KeyValue{Bytes::Copy(key), {}, meta.create, history->newest().revision, meta.version, meta.lease};
 }
 
 RangeResult ModelKeyspace::Range(std::string_view key, std::string_view end, const RangeOptions& options,
                                  ReadSet* reads) const {
-  if (options.revision != 0) CheckReadable(options.revision);
-  if (options.count_only) return {{}, state_.range_counter.Count(key, end, options.revision)};
-  RangeResult result;
-  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
-    const Point* point = options.revision == 0 ? &history.newest() : history.At(options.revision);
-    if (point == nullptr || point->tombstone != 0) return true;
-    if (options.limit > 0 && result.count == options.limit) {
-      result.count += state_.range_counter.Count(history.key(), end, options.revision);
-      return false;
-    }
-    ++result.count;
-    const std::uint64_t bytes = options.keys_only ? history.key().size() : point->record_size;
-    if (options.budget != nullptr && !options.budget->TryConsume(bytes + kResponseOverheadBytes)) return true;
-    if (options.keys_only) {
-      if (std::optional<KeyValue> kv = KeyOnly(history, *point, reads)) result.kvs.push_back(*std::move(kv));
-    } else if (options.sizes_only && point == &history.newest()) {
-      result.kvs.push_back(WithoutValue(history));
-    } else if (const std::optional<Bytes> record = timeline().FindRecord(history, *point, reads)) {
-      result.kvs.push_back(MustDecodePut(*record));
-    }
-    return true;
-  });
-  return result;
+  const bool is_long_read = reads != nullptr && reads->long_read != nullptr;
+  if (options.revision != 0 && !is_long_read) CheckReadable(options.revision);
+
+  const bool is_plain_get = end.empty() && !options.keys_only && !options.count_only && !options.sizes_only &&
+                            options.filter == nullptr && !is_long_read;
+  if (is_plain_get) return RangePlanner::ReadOneKey(state_, key, options, reads);
+  return RangePlanner(state_, key, end, options, reads).Read();
+}
+
+std::string ModelKeyspace::ReadAhead(std::string_view key, std::string_view end, const RangeOptions& options,
+                                     std::uint64_t bytes_max, ReadSet* reads) const {
+  return RangePlanner(state_, key, end, options, reads).ReadAhead(bytes_max);
 }
 
 bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Revision since) const {
@@ -102,6 +75,7 @@ bool ModelKeyspace::ChangedSince(std::string_view key, std::string_view end, Rev
   if (since < compact_revision() && !(end.empty() && Exists(key))) return true;
   bool changed = false;
   state_.index.ForEach(key, end, [&](const KeyHistory& history) {
+    SlicedTask::CountWork(kVisitWork);
     changed = history.newest().revision > since;
     return !changed;
   });
@@ -120,10 +94,15 @@ std::vector<KeyVersion> ModelKeyspace::VersionsOf(std::string_view key, std::siz
   return versions;
 }
 
-std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const {
+std::uint64_t ModelKeyspace::SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit,
+                                    SizePrecision precision) const {
   std::uint64_t bytes = 0;
   std::int64_t count = 0;
+  std::size_t entries = 0;
   state_.index.ForEach(key, end, [&](const KeyHistory& history) {
+    if (++entries > kLowerBoundEntriesMax && precision == SizePrecision::kLowerBound) return false;
+    SlicedTask::CountWork(kVisitWork);
+
     const Point* point = at == 0 ? &history.newest() : history.At(at);
     if (point == nullptr || point->tombstone != 0) return true;
     bytes += point->record_size;
@@ -160,7 +139,7 @@ std::string ModelKeyspace::FindChunkEnd(std::string_view key, std::string_view e
 
 void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   OpenTransaction& transaction = timeline().transaction;
-  const RecordKey key{timeline().revision + 1, static_cast<std::uint32_t>(transaction.events.size())};
+  const RecordKey key{timeline().revision + 1, transaction.records++};
   std::optional<Record> record = DecodeRecord(encoded);
   CHECK(record.has_value());
   const KeyValue& kv = record->kv;
@@ -180,7 +159,9 @@ void ModelKeyspace::Append(KeyHistory* history, Bytes encoded) {
   } else {
     timeline().cache.Put(history, std::move(encoded));
   }
-  transaction.events.emplace_back(EventOf(*std::move(record))).replaced = std::move(replaced);
+  if (transaction.records <= timeline().rows.revision_events) {
+    transaction.events.emplace_back(EventOf(*std::move(record))).replaced = std::move(replaced);
+  }
 }
 
 void ModelKeyspace::PrefetchForPuts(std::span<const std::string_view> keys) const {
@@ -216,9 +197,30 @@ bool ModelKeyspace::Delete(std::string_view key, std::string_view model_data) {
   CHECK(timeline().transaction.open);
   KeyHistory* history = state_.index.Find(key);
   if (history == nullptr || !history->alive()) return false;
-  Append(history, EncodeTombstone(key, timeline().revision + 1, {state_.model, model_data}));
-  ++deletes_;
+  AppendTombstone(history, model_data);
   return true;
+}
+
+// A deletion leaves the key in the index, so the scan can go on.
+std::int64_t ModelKeyspace::DeleteRange(std::string_view key, std::string_view end,
+                                        const std::function<void(std::string_view key)>& on_deleted) {
+  CHECK(timeline().transaction.open);
+  std::int64_t deleted = 0;
+  state_.index.ForEach(key, end, [&](const KeyHistory& history) {
+    SlicedTask::CountWork(kVisitWork);
+    if (!history.alive()) return;
+
+    AppendTombstone(state_.index.Find(history.key()), {});
+    on_deleted(history.key());
+    ++deleted;
+  });
+  return deleted;
+}
+
+void ModelKeyspace::AppendTombstone(KeyHistory* history, std::string_view model_data) {
+  SlicedTask::CountWork(kChangeWork + history->key().size() / kBytesPerWork);
+  Append(history, EncodeTombstone(history->key(), timeline().revision + 1, {state_.model, model_data}));
+  ++deletes_;
 }
 
 void ModelKeyspace::Compact(Revision at) {

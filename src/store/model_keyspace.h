@@ -24,17 +24,19 @@ class ModelKeyspace final : public Keyspace {
   std::optional<KeyValue> Get(std::string_view key, Revision at, ReadSet* reads) const override;
   RangeResult Range(std::string_view key, std::string_view end, const RangeOptions& options,
                     ReadSet* reads) const override;
+  std::string ReadAhead(std::string_view key, std::string_view end, const RangeOptions& options,
+                        std::uint64_t bytes_max, ReadSet* reads) const override;
   bool Exists(std::string_view key) const override {
     const KeyHistory* history = state_.index.Find(key);
     return history != nullptr && history->alive();
   }
-  std::optional<KeyValue> GetMeta(std::string_view key) const override {
-    const KeyHistory* history = state_.index.Find(key);
-    if (history == nullptr || !history->alive()) return std::nullopt;
-    return KeyOnly(*history, history->newest(), nullptr);
-  }
+  std::optional<KeyValue> GetMeta(std::string_view key) const override;
   bool ChangedSince(std::string_view key, std::string_view end, Revision since) const override;
-  std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit) const override;
+  std::uint64_t SizeOf(std::string_view key, std::string_view end, Revision at, std::int64_t limit,
+                       SizePrecision precision) const override;
+  std::size_t CountIndexEntries(std::string_view key, std::string_view end) const override {
+    return state_.range_counter.CountEntries(key, end);
+  }
   void VisitSizes(std::string_view first, const SizeVisitor& visit) const override;
   std::vector<KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const override;
   std::string FindChunkEnd(std::string_view key, std::string_view end, std::size_t max_keys, std::uint64_t max_bytes,
@@ -47,6 +49,8 @@ class ModelKeyspace final : public Keyspace {
   void PrefetchForPuts(std::span<const std::string_view> keys) const override;
   void Put(std::string_view key, Bytes value, std::int64_t lease, std::string_view model_data) override;
   bool Delete(std::string_view key, std::string_view model_data) override;
+  std::int64_t DeleteRange(std::string_view key, std::string_view end,
+                           const std::function<void(std::string_view key)>& on_deleted) override;
   void Compact(Revision at) override;
   bool PinRevision(const std::shared_ptr<const void>& owner, Revision at) override;
   bool IsRemoving(Revision at) const override { return compactor_.IsRemoving(at); }
@@ -61,8 +65,8 @@ class ModelKeyspace final : public Keyspace {
  private:
   TimelineState& timeline() const { return state_.timeline; }
   void CheckReadable(Revision at) const;
-  std::optional<KeyValue> KeyOnly(const KeyHistory& history, const Point& point, ReadSet* reads) const;
   void Append(KeyHistory* history, Bytes encoded);
+  void AppendTombstone(KeyHistory* history, std::string_view model_data);
 
   KeyspaceState state_;
   Compactor compactor_;

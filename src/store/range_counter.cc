@@ -116,6 +116,22 @@ std::int64_t RangeCounter::Count(std::string_view key, std::string_view end, Rev
   return live;
 }
 
+std::size_t RangeCounter::CountEntries(std::string_view key, std::string_view end) const {
+  std::size_t entries = 0;
+  const auto count = [&entries](const KeyHistory&) { ++entries; };
+  auto it = segments_.lower_bound(key);
+  const auto last = std::prev(end == kUnboundedEnd ? segments_.end() : segments_.upper_bound(end));
+  if (it == segments_.end() || it->first >= last->first) {
+    index_.ForEach(key, end, count);
+    return entries;
+  }
+
+  if (key != it->first) index_.ForEach(key, it->first, count);
+  index_.ForEach(last->first, end, count);
+  for (; it != last; ++it) entries += it->second.keys;
+  return entries;
+}
+
 std::string RangeCounter::FindChunkEnd(std::string_view key, std::string_view end, Revision at,
                                        std::size_t work_max) const {
   std::size_t work = 0;

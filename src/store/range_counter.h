@@ -37,6 +37,9 @@ class RangeCounter {
 
   // Returns the number of keys in the range that are live at `at`. Zero means the latest revision.
   std::int64_t Count(std::string_view key, std::string_view end, Revision at) const;
+  // Returns the number of keys in the range that the index has, including the deleted ones.
+  std::size_t CountEntries(std::string_view key, std::string_view end) const;
+
   // Returns the end of a first part of the range, or an empty string if that part is the whole range. To count the
   // part, Count visits at most `work_max` keys and segments, and the keys of three more segments.
   std::string FindChunkEnd(std::string_view key, std::string_view end, Revision at, std::size_t work_max) const;

@@ -39,4 +39,20 @@ std::uint64_t RecordCounts::Between(Revision from, Revision to) const {
   return from == oldest_ ? records - removed_from_oldest_ : records;
 }
 
+Revision RecordCounts::LastWithin(Revision from, std::uint64_t records_max) const {
+  auto run = std::ranges::lower_bound(runs_, from, {}, &Run::last);
+  for (bool is_newest = false; !is_newest;) {
+    is_newest = run == runs_.end();
+    const Run& next = is_newest ? newest_ : *run++;
+    const Revision first = std::max(from, next.first);
+    if (next.records_each == 0 || first > next.last()) continue;
+
+    const auto revisions = static_cast<std::uint64_t>(next.last() - first + 1);
+    const std::uint64_t revisions_max = records_max / next.records_each;
+    if (revisions > revisions_max) return first + static_cast<Revision>(revisions_max) - 1;
+    records_max -= revisions * next.records_each;
+  }
+  return std::numeric_limits<Revision>::max();
+}
+
 }  // namespace quorate::store

@@ -26,6 +26,9 @@ class RecordCounts {
 
   // Returns the number of records in [from, to]. Forgotten revisions count as empty.
   std::uint64_t Between(Revision from, Revision to) const;
+  // Returns the highest revision `to` for which [from, to] has at most `records_max` records. It counts the records
+  // that were removed from the oldest revision too.
+  Revision LastWithin(Revision from, std::uint64_t records_max) const;
 
  private:
   struct Run {

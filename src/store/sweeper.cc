@@ -135,6 +135,10 @@ void Sweeper::ReadLists(std::vector<Revision> stripes) {
 
 // The lists are checked here and not in the pool, where a read may meet a state that a snapshot has just replaced.
 void Sweeper::Sweep(std::vector<DeadList> lists) {
+  if (buffer_.in_long_entry()) {
+    buffer_.AfterLongEntry(lifetime_.Guard([this, later = std::move(lists)]() mutable { Sweep(std::move(later)); }));
+    return;
+  }
   if (lists.empty()) {
     (void)buffer_.ReportDamage(Status::DataLoss("a list of compacted records is missing"));
     return;

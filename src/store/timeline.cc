@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <ranges>
 #include <span>
 #include <string>
 #include <utility>
@@ -13,6 +14,7 @@
 #include "base/crc32c.h"
 #include "store/dead_lists.h"
 #include "store/model_keyspace.h"
+#include "store/record_reads.h"
 #include "store/state_hash.h"
 #include "store/timeline_state.h"
 
@@ -21,118 +23,64 @@ namespace {
 
 constexpr std::size_t kProgressRecords = 8'192;
 constexpr std::size_t kLoadPartRecordsMin = 8;
-constexpr std::size_t kLoadPartsMax = 3;    // One fewer than the read pool has threads.
-constexpr std::size_t kScanRecordsMin = 8;  // For fewer neighbours, look-ups are cheaper.
-constexpr Revision kNeighbourRevisions = 4;
-constexpr std::size_t kSupersededCapacityMax = 1 << 10;  // Capacity kept for the next transaction.
+constexpr std::size_t kLoadPartsMax = 3;            // One fewer than the read pool has threads.
+constexpr std::size_t kLoadPartRecordsMax = 4'096;  // Each part ends with a step on the owner's thread.
 
 Status ReplacedBySnapshot() {
   return Status::Unavailable("the keyspace was replaced by a snapshot meanwhile");
 }
 
-// A row of kKv and its key.
-struct StoredRow {
-  RecordKey key;
-  Bytes row;
-};
-
-// Stores the rows of `keys`, which lie close together, in `rows`. It gives up if many other rows lie between them, as
-// those of a large transaction do.
-Status ScanNeighbours(const EngineView& view, Table table, std::span<const RecordKey> keys,
-                      std::span<std::optional<Bytes>> rows) {
-  std::size_t next = 0;
-  std::size_t visits_left = keys.size() * kNeighbourRevisions;
-  const auto visit = [&](std::string_view table_key, std::string_view row) {
-    const RecordKey key = DecodeRecordKey(table_key);
-    while (next < keys.size() && keys[next] < key) ++next;
-    if (next < keys.size() && keys[next] == key) rows[next++] = Bytes::Copy(row);
-    return --visits_left > 0 && next < keys.size();
-  };
-  const EncodedRecordKey end({keys.back().revision, keys.back().sub + 1});
-  return view.Scan(table, EncodedRecordKey(keys.front()).view(), end.view(), visit);
+// Whether a watch gets the record. Of the compact revision, it gets only what compaction keeps.
+bool IsVisibleInHistory(const KeyspaceState& keyspace, RecordKey key, const Record& record) {
+  return key.revision != keyspace.compact_revision || keyspace.SurvivesCompaction(key, record.kv.key.view());
 }
 
-// Returns the row of each of `keys`, which ascend. Keys that were written one after the other are read by a scan.
-Result<std::vector<std::optional<Bytes>>> ReadRows(const EngineView& view, Table table,
-                                                   std::span<const RecordKey> keys) {
-  std::vector<std::optional<Bytes>> rows(keys.size());
-  for (std::size_t first = 0; first < keys.size();) {
-    std::size_t end = first + 1;
-    while (end < keys.size() && keys[end].revision - keys[end - 1].revision <= kNeighbourRevisions) ++end;
-    if (end - first >= kScanRecordsMin) {
-      RETURN_IF_ERROR(ScanNeighbours(view, table, keys.subspan(first, end - first), std::span(rows).subspan(first)));
-    }
-    first = end;
+std::vector<Event> EventsOf(const KeyspaceState& keyspace, const std::vector<BufferedRecord>& records) {
+  std::vector<Event> events;
+  events.reserve(records.size());
+  for (const BufferedRecord& stored : records) {
+    std::optional<Record> record = DecodeRecord(stored.record);
+    CHECK(record.has_value()) << "the record at revision " << stored.key.revision << " is damaged";
+    if (IsVisibleInHistory(keyspace, stored.key, *record)) events.push_back(EventOf(*std::move(record)));
   }
-
-  // This also asks again for each row that a scan has not found, because a scan can skip a damaged file.
-  std::vector<std::string> table_keys;
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (!rows[i]) table_keys.push_back(EncodeRecordKey(keys[i]));
-  }
-  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> looked_up, view.MultiGet(table, table_keys));
-  auto next = looked_up.begin();
-  for (std::optional<Bytes>& row : rows) {
-    if (!row) row = std::move(*next++);
-  }
-  return rows;
-}
-
-// Reads the large values of `rows`, and returns the complete records in the same order.
-Result<std::vector<BufferedRecord>> JoinValues(const EngineView& view, std::vector<StoredRow> rows) {
-  std::vector<RecordKey> value_keys;
-  for (const auto& [key, row] : rows) {
-    const std::optional<RecordRow> decoded = DecodeRow(row.view());
-    if (!decoded || decoded->apart) value_keys.push_back(key);  // JoinRecord reports a row that does not decode.
-  }
-  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> values, ReadRows(view, Table::kValue, value_keys));
-
-  std::vector<BufferedRecord> records;
-  records.reserve(rows.size());
-  std::size_t next_value = 0;
-  for (auto& [key, row] : rows) {
-    if (next_value < value_keys.size() && value_keys[next_value] == key) {
-      ASSIGN_OR_RETURN(row, JoinRecord(row.view(), std::move(values[next_value++]).value_or(Bytes())));
-    }
-    records.push_back({key, std::move(row)});
-  }
-  return records;
-}
-
-// Skips the records that the engine does not hold.
-Result<std::vector<BufferedRecord>> ReadRecords(const EngineView& view, const std::vector<RecordKey>& keys) {
-  ASSIGN_OR_RETURN(std::vector<std::optional<Bytes>> rows, ReadRows(view, Table::kKv, keys));
-  std::vector<StoredRow> stored;
-  stored.reserve(keys.size());
-  for (std::size_t i = 0; i < keys.size(); ++i) {
-    if (std::optional<Bytes>& row = rows[i]) stored.push_back({keys[i], *std::move(row)});
-  }
-  return JoinValues(view, std::move(stored));
-}
-
-// Drops each event of the compact revision `at` that a later write to the same key in that revision replaced.
-void DropSuperseded(Revision at, std::vector<Event>* events) {
-  std::vector<Event> kept;
-  for (std::size_t i = 0; i < events->size(); ++i) {
-    Event& event = (*events)[i];
-    const auto replaces = [&](const Event& later) {
-      return later.kv.mod_revision == at && later.kv.key == event.kv.key;
-    };
-    const bool replaced = event.kv.mod_revision == at &&
-                          std::any_of(events->begin() + static_cast<std::ptrdiff_t>(i) + 1, events->end(), replaces);
-    if (!replaced) kept.push_back(std::move(event));
-  }
-  *events = std::move(kept);
+  return events;
 }
 
 // Compaction may have advanced during the scan, so only the revisions that it still keeps are checked.
-Result<HistoryChunk> FinishHistory(const KeyspaceState& keyspace, HistoryChunk chunk) {
-  const Revision from = std::max(chunk.from, keyspace.compact_revision);
-  const auto kept = [from](const Event& event) { return event.kv.mod_revision >= from; };
-  RETURN_IF_ERROR(keyspace.CheckScanned(from, chunk.covered, std::ranges::count_if(chunk.events, kept)));
-  if (chunk.from == keyspace.compact_revision) DropSuperseded(chunk.from, &chunk.events);
-  return chunk;
+Result<HistoryChunk> FinishHistory(const KeyspaceState& keyspace, Revision from, Revision covered,
+                                   const std::vector<BufferedRecord>& records) {
+  const Revision first_kept = std::max(from, keyspace.compact_revision);
+  const auto is_kept = [first_kept](const BufferedRecord& record) { return record.key.revision >= first_kept; };
+  RETURN_IF_ERROR(keyspace.CheckScanned(first_kept, covered, std::ranges::count_if(records, is_kept)));
+  return HistoryChunk{from, covered, EventsOf(keyspace, records)};
 }
+
+Result<RevisionPart> FinishRevisionPart(const KeyspaceState& keyspace, RevisionPart part, const ScannedRecords& scan) {
+  part.records_read += scan.records.size();
+  part.is_last = !scan.next;
+  if (scan.next) part.next_sub = scan.next->sub;
+  if (part.revision < keyspace.compact_revision) return part;
+
+  if (part.is_last) RETURN_IF_ERROR(keyspace.CheckScanned(part.revision, part.revision, part.records_read));
+  const std::uint64_t records = keyspace.counts.Between(part.revision, part.revision);
+  part.records_left = records - std::min(records, part.records_read);
+  part.events = EventsOf(keyspace, scan.records);
+  return part;
+}
+
+// One call of Timeline::Load.
+struct RecordLoad {
+  std::shared_ptr<ReadSet> reads;
+  std::vector<RecordKey> wanted;  // Ascending, once the parts have started.
+  bool needs_values = true;
+  std::function<void(Status)> done;
+
+  bool is_scan = false;
+  std::size_t parts = 0;
+  std::size_t parts_started = 0;
+  std::size_t parts_running = 0;
+  Status status = {};
+};
 
 // The rows that a start has read and not yet indexed. They are all of one model.
 struct UnindexedRows {
@@ -171,7 +119,7 @@ class TimelineImpl final : public Timeline {
   void Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) override;
   void Pin(std::shared_ptr<const ReadSet> reads) override { state_.pinned = std::move(reads); }
   void Begin() override;
-  bool has_writes() const override { return !state_.transaction.events.empty(); }
+  bool has_writes() const override { return state_.transaction.records != 0; }
   std::vector<Event> Commit() override;
   Revision AllocateRevisionAtLeast(Revision min_revision) override;
 
@@ -180,12 +128,22 @@ class TimelineImpl final : public Timeline {
   bool HistoryInMemory(Revision from) const override { return from >= state_.buffer.oldest_revision(); }
   void LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
                    std::function<void(Result<HistoryChunk>)> done) override;
+  Revision EndOfSmallHistory(Model model, Revision from) const override {
+    return keyspaces_[model]->state().counts.LastWithin(from, state_.rows.revision_events);
+  }
+  void LoadRevisionPart(Model model, const RevisionPart& previous, std::size_t max_events, std::size_t max_bytes,
+                        std::function<void(Result<RevisionPart>)> done) override;
+  void FreeLater(std::shared_ptr<const void> garbage) override {
+    state_.buffer.engine().Apart([garbage = std::move(garbage)] { return Status(); }, [](const Status&) {});
+  }
   void set_cache_bytes(std::uint64_t bytes) override { state_.cache.set_capacity_bytes(bytes); }
 
  private:
   bool IsPartOfScan(const std::vector<RecordKey>& load);
   Status LoadRow(std::string_view table_key, std::string_view encoded, UnindexedRows* rows);
   Status IndexRows(UnindexedRows* rows);
+  void StartParts(const std::shared_ptr<RecordLoad>& load);
+  void StartNextPart(const std::shared_ptr<RecordLoad>& load);
   void OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan);
 
   mutable TimelineState state_;  // Reads update the cache.
@@ -280,39 +238,76 @@ bool TimelineImpl::IsPartOfScan(const std::vector<RecordKey>& load) {
   return true;
 }
 
-// A read of the disk mostly waits, so a large load is split among several threads of the pool.
 void TimelineImpl::Load(std::shared_ptr<ReadSet> reads, std::function<void(Status)> done) {
   ++state_.cold_loads;
+  const bool needs_values = std::exchange(reads->missing_metadata, 0) != reads->missing.size();
   std::vector<RecordKey> wanted = std::exchange(reads->missing, {});
-  std::sort(wanted.begin(), wanted.end());
-  wanted.erase(std::unique(wanted.begin(), wanted.end()), wanted.end());
-  struct Progress {
-    std::size_t parts_left = 0;
-    Status status;
-    std::function<void(Status)> done;
+  const auto load = std::make_shared<RecordLoad>(std::move(reads), std::move(wanted), needs_values, std::move(done));
+
+  const auto sort = [load] {
+    std::ranges::sort(load->wanted);
+    load->wanted.erase(std::ranges::unique(load->wanted).begin(), load->wanted.end());
   };
-  const std::size_t parts = std::clamp<std::size_t>(wanted.size() / kLoadPartRecordsMin, 1, kLoadPartsMax);
-  const bool is_scan = IsPartOfScan(wanted);
-  const auto progress = std::make_shared<Progress>(Progress{parts, {}, std::move(done)});
-  const auto start_of = [&](std::size_t part) {
-    return wanted.begin() + static_cast<std::ptrdiff_t>(wanted.size() * part / parts);
-  };
-  for (std::size_t part = 0; part < parts; ++part) {
-    auto found = std::make_shared<std::vector<BufferedRecord>>();
-    state_.buffer.engine().Read(
-        nullptr,
-        [keys = std::vector(start_of(part), start_of(part + 1)), found](const EngineView& view) {
-          Result<std::vector<BufferedRecord>> records = ReadRecords(view, keys);
-          if (records.ok()) found->swap(*records);
-          return records.status();
-        },
-        [this, reads, found, progress, is_scan, alive = state_.lifetime.token()](const Status& read) {
-          const Status status = alive.expired() ? ReplacedBySnapshot() : read;
-          if (status.ok()) OnLoaded(reads.get(), *found, is_scan);
-          if (progress->status.ok()) progress->status = status;
-          if (--progress->parts_left == 0) progress->done(progress->status);
-        });
+  if (load->wanted.size() <= kLoadPartRecordsMax) {
+    sort();
+    StartParts(load);
+    return;
   }
+
+  const auto sort_in_pool = [sort](const EngineView&) {
+    sort();
+    return Status();
+  };
+  state_.buffer.engine().Read(nullptr, sort_in_pool, [this, load, alive = state_.lifetime.token()](const Status& read) {
+    const Status status = alive.expired() ? ReplacedBySnapshot() : read;
+    if (status.ok()) {
+      StartParts(load);
+    } else {
+      load->done(status);
+    }
+  });
+}
+
+// A read of the disk mostly waits, so a large load is split among several threads of the pool.
+void TimelineImpl::StartParts(const std::shared_ptr<RecordLoad>& load) {
+  const std::size_t records = load->wanted.size();
+  const std::size_t parts_at_once = std::clamp<std::size_t>(records / kLoadPartRecordsMin, 1, kLoadPartsMax);
+  load->parts = std::max(parts_at_once, (records + kLoadPartRecordsMax - 1) / kLoadPartRecordsMax);
+  load->is_scan = load->needs_values && IsPartOfScan(load->wanted);
+  for (std::size_t part = 0; part < parts_at_once; ++part) StartNextPart(load);
+}
+
+void TimelineImpl::StartNextPart(const std::shared_ptr<RecordLoad>& load) {
+  const std::size_t first = load->wanted.size() * load->parts_started / load->parts;
+  const std::size_t end = load->wanted.size() * ++load->parts_started / load->parts;
+  ++load->parts_running;
+
+  struct Found {
+    std::vector<BufferedRecord> records;
+    std::vector<StoredMetadata> metadata;
+  };
+  const auto found = std::make_shared<Found>();
+  auto read = [keys = std::span(load->wanted).subspan(first, end - first) | std::ranges::to<std::vector>(), found,
+               needs_values = load->needs_values](const EngineView& view) -> Status {
+    if (needs_values) {
+      ASSIGN_OR_RETURN(found->records, ReadRecords(view, keys));
+    } else {
+      ASSIGN_OR_RETURN(found->metadata, ReadMetadata(view, keys));
+    }
+    return {};
+  };
+
+  auto on_read = [this, load, found, alive = state_.lifetime.token()](const Status& status) {
+    --load->parts_running;
+    if (load->status.ok()) load->status = alive.expired() ? ReplacedBySnapshot() : status;
+    if (load->status.ok()) {
+      OnLoaded(load->reads.get(), found->records, load->is_scan);
+      load->reads->metadata.insert(found->metadata.begin(), found->metadata.end());
+      if (load->parts_started < load->parts) StartNextPart(load);
+    }
+    if (load->parts_running == 0) std::exchange(load->done, nullptr)(load->status);
+  };
+  state_.buffer.engine().Read(nullptr, std::move(read), std::move(on_read));
 }
 
 void TimelineImpl::OnLoaded(ReadSet* reads, const std::vector<BufferedRecord>& records, bool is_scan) {
@@ -340,9 +335,11 @@ std::vector<Event> TimelineImpl::Commit() {
   CHECK(transaction.open);
   transaction.open = false;
   transaction.superseded.clear();
-  if (transaction.superseded.capacity() > kSupersededCapacityMax) transaction.superseded.shrink_to_fit();
   if (has_writes() || QUORATE_BUG(mvcc_revision_bumped_by_empty_transaction)) ++state_.revision;
-  return std::exchange(transaction.events, {});
+
+  std::vector<Event> events = std::exchange(transaction.events, {});
+  if (std::exchange(transaction.records, 0) != events.size()) events.clear();
+  return events;
 }
 
 Revision TimelineImpl::AllocateRevisionAtLeast(Revision min_revision) {
@@ -377,7 +374,7 @@ Revision TimelineImpl::History(Model model, Revision from, Revision to, std::siz
       ++events;  // Records of other models count toward the limit too.
       return true;
     }
-    if (revision == compacted && !keyspace.SurvivesCompaction(key, record->kv.key.view())) return true;
+    if (!IsVisibleInHistory(keyspace, key, *record)) return true;
     visit(EventOf(*std::move(record)));
     ++events;
     return true;
@@ -404,47 +401,59 @@ void TimelineImpl::LoadHistory(Model model, Revision from, Revision to, std::siz
                                std::function<void(Result<HistoryChunk>)> done) {
   CHECK(!HistoryInMemory(from));
   ++state_.cold_loads;
-  auto chunk = std::make_shared<HistoryChunk>();
-  chunk->from = from;
-  chunk->covered = std::min(to, state_.buffer.oldest_revision() - 1);
-  auto work = [chunk, model, max_events, max_bytes, last = chunk->covered](const EngineView& view) -> Status {
-    std::size_t rows = 0;
-    std::size_t bytes = 0;
-    Revision current = chunk->from;
-    chunk->events.clear();
-    chunk->covered = last;
-    std::vector<StoredRow> stored;
-    const auto visit = [&](std::string_view table_key, std::string_view row) {
-      const RecordKey key = DecodeRecordKey(table_key);
-      if (key.revision != current && (rows >= max_events || bytes >= max_bytes)) {
-        chunk->covered = current;
-        return false;
-      }
-      current = key.revision;
-      ++rows;
-      if (ModelOf(row) != model) return true;
-      if (const std::optional<RecordRow> decoded = DecodeRow(row)) bytes += decoded->record_size;
-      stored.push_back({key, Bytes::Copy(row)});
-      return true;
-    };
-    RETURN_IF_ERROR(view.Scan(Table::kKv, EncodeRecordKey({chunk->from, 0}), EncodeRecordKey({last + 1, 0}), visit));
-    ASSIGN_OR_RETURN(const std::vector<BufferedRecord> records, JoinValues(view, std::move(stored)));
-    for (const BufferedRecord& joined : records) chunk->events.push_back(EventOf(*DecodeRecord(joined.record)));
-    return {};
+
+  const Revision last = std::min(to, state_.buffer.oldest_revision() - 1);
+  const RecordScan scan{model, {from, 0}, last, max_events, max_bytes, RecordScan::Cut::kBetweenRevisions};
+  const auto scanned = std::make_shared<ScannedRecords>();
+  auto on_read = [this, scan, scanned, done = std::move(done), alive = state_.lifetime.token()](const Status& status) {
+    if (alive.expired() || !status.ok()) {
+      done(alive.expired() ? ReplacedBySnapshot() : status);
+      return;
+    }
+    const Revision covered = scanned->next ? scanned->last_revision : scan.last;
+    done(FinishHistory(keyspaces_[scan.model]->state(), scan.first.revision, covered, scanned->records));
   };
   state_.buffer.engine().Read(
-      nullptr, std::move(work),
-      [this, chunk, model, done = std::move(done), alive = state_.lifetime.token()](const Status& status) {
-        if (alive.expired()) return done(ReplacedBySnapshot());
-        if (!status.ok()) return done(status);
-        done(FinishHistory(keyspaces_[model]->state(), std::move(*chunk)));
-      });
+      nullptr, [scan, scanned](const EngineView& view) { return ScanRecords(view, scan, scanned.get()); },
+      std::move(on_read));
+}
+
+void TimelineImpl::LoadRevisionPart(Model model, const RevisionPart& previous, std::size_t max_events,
+                                    std::size_t max_bytes, std::function<void(Result<RevisionPart>)> done) {
+  const RevisionPart start{previous.revision, previous.next_sub, 0, previous.records_read};
+  const RecordScan scan{model,     {start.revision, start.next_sub}, start.revision, max_events,
+                        max_bytes, RecordScan::Cut::kAnywhere};
+  const auto scanned = std::make_shared<ScannedRecords>();
+  auto on_read = [this, model, start, scanned, done = std::move(done),
+                  alive = state_.lifetime.token()](const Status& status) {
+    if (alive.expired() || !status.ok()) {
+      done(alive.expired() ? ReplacedBySnapshot() : status);
+      return;
+    }
+    done(FinishRevisionPart(keyspaces_[model]->state(), start, *scanned));
+  };
+
+  Engine& engine = state_.buffer.engine();
+  if (HistoryInMemory(start.revision)) {
+    ScanRecords(state_.buffer, scan, scanned.get());
+    engine.executor().Post(std::bind_front(std::move(on_read), Status()));
+    return;
+  }
+  ++state_.cold_loads;
+  engine.Read(
+      nullptr, [scan, scanned](const EngineView& view) { return ScanRecords(view, scan, scanned.get()); },
+      std::move(on_read));
 }
 
 }  // namespace
 
 Event EventOf(Record record) {
   return {record.tombstone ? Event::Type::kDelete : Event::Type::kPut, std::move(record.kv), record.model};
+}
+
+NewestMeta MetadataOf(const Bytes& put_record) {
+  const KeyValue kv = MustDecodePut(put_record);
+  return {kv.create_revision, kv.version, kv.lease};
 }
 
 Status LoadRevision(const EngineView& view, std::string_view key, Revision* kept) {
@@ -470,7 +479,7 @@ void SaveRevision(WriteBuffer& buffer, std::string_view key, Revision revision, 
 }
 
 std::optional<Bytes> TimelineState::FindRecord(const KeyHistory& history, const Point& point, ReadSet* reads) {
-  if (&point == &history.newest()) {
+  if (point.key() == history.newest().key()) {
     if (std::optional<Bytes> record = cache.Find(history)) {
       if (reads != nullptr && reads->retain_cache_hits) reads->loaded.emplace(point.key(), *record);
       return record;
@@ -484,6 +493,19 @@ std::optional<Bytes> TimelineState::FindRecord(const KeyHistory& history, const 
   if (reads == nullptr) return ReadBlocking(key);
   if (const Bytes* record = reads->Find(key)) return *record;
   reads->missing.push_back(key);
+  return std::nullopt;
+}
+
+std::optional<NewestMeta> TimelineState::FindMetadata(const KeyHistory& history, const Point& point, ReadSet* reads) {
+  if (point.key() == history.newest().key()) return history.meta();
+  if (const NewestMeta* meta = transaction.MetaOf(point.key())) return *meta;
+
+  for (const ReadSet* set : {pinned.get(), static_cast<const ReadSet*>(reads)}) {
+    if (const NewestMeta* meta = set == nullptr ? nullptr : set->FindMetadata(point.key())) return *meta;
+  }
+
+  if (const std::optional<Bytes> record = FindRecord(history, point, reads)) return MetadataOf(*record);
+  ++reads->missing_metadata;
   return std::nullopt;
 }
 

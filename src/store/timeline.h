@@ -40,6 +40,16 @@ struct HistoryChunk {
   std::vector<Event> events;
 };
 
+// Some of the events of one revision, which may have millions. See Timeline::LoadRevisionPart.
+struct RevisionPart {
+  Revision revision = 0;
+  std::uint32_t next_sub = 0;      // Where the next part begins.
+  std::uint64_t records_left = 0;  // Of the revision, after this part.
+  std::uint64_t records_read = 0;  // By this part and those before it.
+  bool is_last = false;
+  std::vector<Event> events = {};
+};
+
 // Batch sizes, in rows, for scans of the records and keys.
 struct RowLimits {
   std::size_t compaction_chunk = 32'768;  // Rows per read.
@@ -49,6 +59,8 @@ struct RowLimits {
   std::size_t segment_keys = 2'048;           // The most keys in a segment of RangeCounter.
   std::size_t sweep_batch = 262'144;          // Dead records whose rows one batch deletes.
   std::uint64_t sweep_part_bytes = 32 << 20;  // See store/sweeper.h.
+  std::size_t range_step = 512;               // Index entries in one step of RangePlanner.
+  std::size_t revision_events = 4'096;        // A revision with more records is large: its events are read in parts.
 };
 
 struct TimelineOptions {
@@ -90,7 +102,7 @@ class Timeline {
   virtual void Begin() = 0;
   virtual bool has_writes() const = 0;  // True if the open transaction has written a record.
   // Closes the transaction and returns its events in sub-revision order. Its records are then in the write buffer. A
-  // transaction without events does not consume a revision.
+  // transaction without writes does not consume a revision. For a large revision, no events are returned.
   virtual std::vector<Event> Commit() = 0;
   // Consumes the next revision without writing a record. The number is ordered with all writes and leaves nothing to
   // compact. Call it inside an Apply but outside a transaction.
@@ -108,6 +120,17 @@ class Timeline {
   // runs as for Load. REQUIRES: !HistoryInMemory(from).
   virtual void LoadHistory(Model model, Revision from, Revision to, std::size_t max_events, std::size_t max_bytes,
                            std::function<void(Result<HistoryChunk>)> done) = 0;
+
+  // Returns the last revision up to which the history from `from` on has at most RowLimits::revision_events records
+  // of `model`. If the result is below `from`, that revision is large.
+  virtual Revision EndOfSmallHistory(Model model, Revision from) const = 0;
+  // Reads the events of `model` that follow the part `previous`, from memory or from the engine. For the first part,
+  // set only its revision. `done` runs as for Load. The events are invalid if the revision is compacted by then.
+  virtual void LoadRevisionPart(Model model, const RevisionPart& previous, std::size_t max_events,
+                                std::size_t max_bytes, std::function<void(Result<RevisionPart>)> done) = 0;
+
+  // Drops the reference on another thread, because freeing a million small objects takes too long for this one.
+  virtual void FreeLater(std::shared_ptr<const void> garbage) = 0;
 
   virtual void set_cache_bytes(std::uint64_t bytes) = 0;
 };

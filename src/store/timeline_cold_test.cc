@@ -83,7 +83,7 @@ TEST_F(ColdTest, SizesOfTheNewestValuesNeedNoDisk) {
   EXPECT_EQ(sizes.kvs[0].unread_value_bytes, kLarge.size());
   EXPECT_EQ(sizes.kvs[1].unread_value_bytes, 0u);
   EXPECT_THAT(reads.missing, IsEmpty());
-  EXPECT_EQ(h_->Range("a", "c", {.revision = before, .sizes_only = true}).kvs[0].value.view(), "old");
+  EXPECT_EQ(h_->Range("a", "c", {.revision = before, .sizes_only = true}).kvs[0].unread_value_bytes, 3U);
 }
 
 TEST_F(ColdTest, LoadFindsEachRecordHoweverManyOthersLieBetween) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "base/lifetime_guard.h"
+#include "base/sliced_task.h"
 #include "store/key_index.h"
 #include "store/keyspace.h"
 #include "store/range_counter.h"
@@ -26,6 +28,7 @@
 namespace quorate::store {
 
 Event EventOf(Record record);
+NewestMeta MetadataOf(const Bytes& put_record);
 
 // These read and write a revision in a kMeta row. `cached` is its in-memory copy, which is zero while the row does not
 // exist.
@@ -40,8 +43,9 @@ struct OpenTransaction {
   };
 
   bool open = false;
-  std::vector<Event> events;
-  std::vector<Superseded> superseded;  // Sorted lazily by MetaOf.
+  std::uint32_t records = 0;
+  std::vector<Event> events;          // At most RowLimits::revision_events.
+  std::deque<Superseded> superseded;  // Sorted lazily by MetaOf.
   bool sorted = true;
 
   void Supersede(const KeyHistory& history) {
@@ -51,9 +55,12 @@ struct OpenTransaction {
   // Returns the metadata of a record that this transaction has superseded, or null.
   const NewestMeta* MetaOf(RecordKey key) {
     if (superseded.empty()) return nullptr;
-    const auto before = [](const Superseded& a, const Superseded& b) { return a.key < b.key; };
+    const auto before = [](const Superseded& a, const Superseded& b) {
+      SlicedTask::CountWork(1);
+      return a.key < b.key;
+    };
     if (!std::exchange(sorted, true)) std::sort(superseded.begin(), superseded.end(), before);
-    const auto found = std::lower_bound(superseded.begin(), superseded.end(), Superseded{key, {}}, before);
+    const auto found = std::ranges::lower_bound(superseded, key, {}, &Superseded::key);
     return found != superseded.end() && found->key == key ? &found->meta : nullptr;
   }
 };
@@ -80,6 +87,8 @@ struct TimelineState {
   // Returns the complete record. If it is not in memory, adds it to `reads->missing` and returns nullopt, or blocks on
   // the engine if `reads` is null.
   std::optional<Bytes> FindRecord(const KeyHistory& history, const Point& point, ReadSet* reads);
+  // Like FindRecord, for a reader that does not need the value.
+  std::optional<NewestMeta> FindMetadata(const KeyHistory& history, const Point& point, ReadSet* reads);
   Bytes ReadBlocking(RecordKey key);
 };
 

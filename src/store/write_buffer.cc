@@ -302,14 +302,61 @@ void WriteBuffer::Drop(const std::vector<DeadRecord>& dropped, const std::vector
   if (batch.dropped.size() >= options_.batch_records || over_bound) Seal();
 }
 
+void WriteBuffer::BeginLongEntry() {
+  CHECK(!long_entry_);
+  long_entry_ = LongEntryStart{local_};
+  if (!open_) return;
+
+  const SealedBatch& batch = *batches_.back();
+  long_entry_ = LongEntryStart{local_, batch.records.size(), batch.small.size(), batch.bytes};
+  std::ranges::fill(last_small_, nullptr);  // The entry must not overwrite the rows of earlier ones.
+}
+
+void WriteBuffer::EndLongEntry() {
+  CHECK(long_entry_);
+  long_entry_.reset();
+  for (std::function<void()>& task : std::exchange(after_long_entry_, {})) engine_.executor().Post(std::move(task));
+}
+
+// Splits the open batch where the long entry began, and seals the first part.
+void WriteBuffer::SealBeforeLongEntry() {
+  const auto move_first = [](auto* from, std::size_t count, auto* to) {
+    for (; count > 0; --count) {
+      to->push_back(std::move(from->front()));
+      from->pop_front();
+    }
+  };
+
+  CHECK(long_entry_.has_value());
+  SealedBatch& current = open();
+  const LongEntryStart start = std::exchange(*long_entry_, {long_entry_->local});
+  auto earlier = std::make_shared<SealedBatch>();
+  move_first(&current.records, start.records, &earlier->records);
+  move_first(&current.small, start.small, &earlier->small);
+  earlier->dropped.swap(current.dropped);
+  earlier->dropped_runs.swap(current.dropped_runs);
+  earlier->dead.swap(current.dead);
+  earlier->bytes = start.bytes;
+  current.bytes -= start.bytes;
+
+  earlier->applied = applied_;
+  earlier->small.push_back({Table::kLocal, std::string(LocalState::kKey), Bytes(start.local.Encode())});
+  earlier->stripe_revisions = current.stripe_revisions;
+  earlier->sequence = std::exchange(current.sequence, ++sequence_);
+  batches_.insert(batches_.end() - 1, std::move(earlier));
+  WriteNext();
+}
+
 void WriteBuffer::Commit(LogIndex applied) {
   applied_ = applied;
+  if (std::exchange(must_forget_oldest_, false)) ForgetOldest();
   if (!open_) return;
   const SealedBatch& batch = *batches_.back();
   if (batch.bytes >= options_.batch_bytes || batch.records.size() >= options_.batch_records) Seal();
 }
 
 void WriteBuffer::Seal() {
+  CHECK(!long_entry_) << "a batch must end between two entries";
   SealedBatch& batch = open();
   batch.applied = applied_;
   batch.small.push_back({Table::kLocal, std::string(LocalState::kKey), Bytes(local_.Encode())});
@@ -397,6 +444,10 @@ void WriteBuffer::Resume() {
 }
 
 void WriteBuffer::ForgetOldest() {
+  // The long entry has found in memory what it will read.
+  must_forget_oldest_ = long_entry_.has_value();
+  if (must_forget_oldest_) return;
+
   while (written_ > 0 && (total_bytes_ - backlog_bytes_ > options_.recent_bytes || batches_.front()->records.empty())) {
     const SealedBatch& oldest = *batches_.front();
     total_bytes_ -= oldest.bytes;
@@ -456,6 +507,12 @@ void WriteBuffer::ForEachRecord(RecordKey from, const std::function<bool(const B
 }
 
 void WriteBuffer::Flush(std::function<void(Status)> done) {
+  if (long_entry_) {
+    SealBeforeLongEntry();
+    waiters_.push_back({sequence_ - 1, std::move(done)});
+    return;
+  }
+
   if (open_ || engine_.flushed() != applied_) {
     if (open_ || written_ == batches_.size()) Seal();
   }
@@ -467,9 +524,14 @@ void WriteBuffer::Flush(std::function<void(Status)> done) {
 }
 
 Image WriteBuffer::Pin() {
-  if (open_) Seal();
-  Image image{engine_.Pin(), {}, local_, applied_};
-  image.above.assign(batches_.begin() + static_cast<std::ptrdiff_t>(written_), batches_.end());
+  if (long_entry_) {
+    SealBeforeLongEntry();
+  } else if (open_) {
+    Seal();
+  }
+
+  Image image{engine_.Pin(), {}, long_entry_ ? long_entry_->local : local_, applied_};
+  image.above.assign(batches_.begin() + static_cast<std::ptrdiff_t>(written_), batches_.end() - (open_ ? 1 : 0));
   return image;
 }
 

@@ -132,6 +132,15 @@ class WriteBuffer {
   // Puts records into dead lists. The Drop that counts them must follow at once, so that both are in one batch.
   void ListAsDead(const std::vector<DeadRecord>& records);
   void Sweep(std::vector<DeadList> lists);  // Deletes durable lists and the rows that they name.
+  // A long entry is applied over several turns of the event loop. Between these two calls, Flush, Pin and applied_hash
+  // cover only the entries before it, and no record leaves the buffer. Drop, ListAsDead and Sweep must wait.
+  void BeginLongEntry();
+  void EndLongEntry();
+  bool in_long_entry() const { return long_entry_.has_value(); }
+  // Posts `task` when the long entry has ended. Another one may have begun by the time that the task runs.
+  void AfterLongEntry(std::function<void()> task) { after_long_entry_.push_back(std::move(task)); }
+  std::uint64_t applied_hash() const { return long_entry_ ? long_entry_->local.hash : local_.hash; }
+
   // An entry's end.
   void Commit(LogIndex applied);
 
@@ -167,6 +176,7 @@ class WriteBuffer {
   void Count(std::uint64_t bytes);
   void AddSmall(Table table, std::string_view key, std::uint32_t key_crc, std::optional<Bytes>&& value);
   void Seal();
+  void SealBeforeLongEntry();
   void WriteNext();
   void OnWritten(const Status& status);
   void ForgetOldest();
@@ -174,6 +184,14 @@ class WriteBuffer {
   void Tell(const Status& status);
 
   static constexpr std::uint64_t kStopSequence = ~std::uint64_t{0};
+  // The state, and the size of the open batch, when a long entry began.
+  struct LongEntryStart {
+    LocalState local;
+    std::size_t records = 0;
+    std::size_t small = 0;
+    std::uint64_t bytes = 0;
+  };
+
   struct Waiter {
     std::uint64_t sequence = 0;
     std::function<void(Status)> done;
@@ -193,7 +211,10 @@ class WriteBuffer {
   std::uint64_t total_bytes_ = 0;
   std::uint64_t backlog_bytes_ = 0;
   Revision oldest_revision_ = 0;
-  std::vector<Waiter> waiters_;  // the one for Stop has sequence kStopSequence
+  std::optional<LongEntryStart> long_entry_;
+  std::vector<std::function<void()>> after_long_entry_;
+  bool must_forget_oldest_ = false;  // A batch was written during a long entry.
+  std::vector<Waiter> waiters_;      // the one for Stop has sequence kStopSequence
   std::vector<std::pair<std::uint64_t, std::function<void()>>> waiting_room_;
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/prefix.h"
+#include "base/sliced_task.h"
 #include "coord/errors.h"
 #include "coord/lock/fencing.h"
 
@@ -66,6 +67,7 @@ Status Access::CheckWritesKeysOf(const Identity& who, std::int64_t session) cons
   const auto [first, last] = sessions_.KeyBoundsOf(session);
   if (auth_.CheckKeys(who, first, std::string(last) + '\0', Permission::Type::kWrite).ok()) return {};
   for (const std::string_view key : sessions_.KeysOf(session)) {
+    SlicedTask::CountWork(kCopyWork);
     RETURN_IF_ERROR(auth_.CheckKeys(who, key, {}, Permission::Type::kWrite));
   }
   return {};

@@ -6,6 +6,7 @@
 #include "base/time_units.h"
 #include "coord/machine_backend.h"
 #include "coord/machine_test_util.h"
+#include "coord/read_results.h"
 
 namespace quorate::coord {
 namespace {
@@ -78,9 +79,9 @@ class AuthTest : public testing::Test {
   static RequestOp Nested(TxnRequest txn) { return std::make_shared<const TxnRequest>(std::move(txn)); }
   std::string ReadAs(const Identity& who, const RangeRequest& range) {
     std::string said = "no answer";
-    m_->ReadRange(who, range, [&](const Result<RangeResponse>& response) {
-      said = response.ok() ? "ok" : response.status().message();
-    });
+    m_->ReadRange(who, range, OnRangeResponse([&](const Result<RangeResponse>& response) {
+                    said = response.ok() ? "ok" : response.status().message();
+                  }));
     return said;
   }
 

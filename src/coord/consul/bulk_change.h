@@ -22,7 +22,7 @@
 
 namespace quorate::coord::consul {
 
-inline constexpr std::uint64_t kBulkRecords = 50'000;  // Fewer are applied in about a tenth of a second.
+inline constexpr std::uint64_t kBulkRecords = 12'000;  // Fewer are applied in about 25 ms.
 
 // The records that a command removes or adds beyond those that it names.
 struct BulkSize {

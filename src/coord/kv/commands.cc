@@ -72,6 +72,22 @@ bool MayReadValues(const TxnRequest&) {
   return true;
 }
 
+bool MayBeLong(const DeleteRangeRequest& erase) {
+  return !erase.end.empty();
+}
+
+// A nested transaction may have tens of thousands of operations.
+bool MayBeLong(const TxnRequest& txn) {
+  const auto has_end = [](const auto& request) { return !request.end.empty(); };
+  const auto may_be_long = [has_end](const RequestOp& op) {
+    if (const auto* range = std::get_if<RangeRequest>(&op)) return has_end(*range);
+    if (const auto* erase = std::get_if<DeleteRangeRequest>(&op)) return has_end(*erase);
+    return !std::holds_alternative<PutRequest>(op);
+  };
+  return std::ranges::any_of(txn.compares, has_end) || std::ranges::any_of(txn.success, may_be_long) ||
+         std::ranges::any_of(txn.failure, may_be_long);
+}
+
 std::uint64_t AddsBytes(const PutRequest& put) {
   return kRecordOverheadBytes + put.key.size() + put.value.size();
 }
@@ -83,6 +99,7 @@ void Need(const PutRequest& put, const State& state, store::ReadSet* reads) {
   state.kv.Need(put, reads);
 }
 void Need(const DeleteRangeRequest& erase, const State& state, store::ReadSet* reads) {
+  reads->retain_cache_hits = MayBeLong(erase);
   state.kv.Need(erase, reads);
 }
 void Need(const TxnRequest& txn, const State& state, store::ReadSet* reads) {

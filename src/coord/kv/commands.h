@@ -53,6 +53,8 @@ bool MayReadValues(const PutRequest& put);
 bool MayReadValues(const DeleteRangeRequest& erase);
 bool MayReadValues(const TxnRequest& txn);
 
+bool MayBeLong(const DeleteRangeRequest& erase);
+bool MayBeLong(const TxnRequest& txn);
 std::uint64_t AddsBytes(const PutRequest& put);
 std::uint64_t AddsBytes(const TxnRequest& txn);
 

@@ -6,6 +6,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/sliced_task.h"
 #include "coord/auth/ranges.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
@@ -157,10 +158,9 @@ DeleteRangeResponse KvExecutor::Run(const DeleteRangeRequest& request) {
     response.deleted = Delete(request.key) ? 1 : 0;
     return response;
   }
-  store::RangeResult range = keys_.Range(request.key, request.end, {.keys_only = !request.prev_kv});
-  for (const store::KeyValue& kv : range.kvs) CHECK(Delete(kv.key.view())) << "the range named a key that is not there";
-  response.deleted = range.count;
-  if (request.prev_kv) response.prev_kvs = std::move(range.kvs);
+  if (request.prev_kv) response.prev_kvs = keys_.Range(request.key, request.end, {}).kvs;
+  response.deleted =
+      keys_.DeleteRange(request.key, request.end, [this](std::string_view key) { sessions_.Detach(key); });
   return response;
 }
 
@@ -186,6 +186,7 @@ TxnResponse KvExecutor::Run(const TxnRequest& request, const Path& path, std::si
   const std::vector<RequestOp>& ops = Branch(request, response.succeeded);
   response.responses.reserve(ops.size());
   for (const RequestOp& op : ops) {
+    SlicedTask::CountWork(kChangeWork);
     if (const auto* range = std::get_if<RangeRequest>(&op)) {
       response.responses.emplace_back(Run(*range, budget));
     } else if (const auto* put = std::get_if<PutRequest>(&op)) {
@@ -208,78 +209,95 @@ void KvExecutor::Need(const DeleteRangeRequest& request, store::ReadSet* reads) 
   if (request.prev_kv && CheckReadLimit(request).ok()) keys_.Range(request.key, request.end, {}, reads);
 }
 
+// What the operations of a transaction have written before one of its ranges.
+struct KvExecutor::EarlierWrites {
+  KeyRanges deleted;
+  std::int64_t puts = 0;
+};
+
 void KvExecutor::Need(const TxnRequest& request, store::ReadSet* reads) const {
   if (!CheckTxn(request, kNoOpsLimit).ok() || !CheckReadLimit(request).ok()) return;
   Path path;
   Choose(request, &path, reads);
   if (!reads->missing.empty()) return;  // which branches are taken is not known yet
   std::size_t at = 0;
-  KeyRanges deleted;
+  EarlierWrites earlier;
   store::ReadBudget budget{kTxnAnswerBytesMax};
-  Need(request, path, &at, &deleted, reads, &budget);
+  Need(request, path, &at, &earlier, reads, &budget);
 }
 
 // Against the state before the transaction: what its own operations write is in memory anyway.
-void KvExecutor::Need(const TxnRequest& request, const Path& path, std::size_t* at, KeyRanges* deleted,
+void KvExecutor::Need(const TxnRequest& request, const Path& path, std::size_t* at, EarlierWrites* earlier,
                       store::ReadSet* reads, store::ReadBudget* budget) const {
   for (const RequestOp& op : Branch(request, path[(*at)++])) {
     if (const auto* range = std::get_if<RangeRequest>(&op)) {
-      if (CheckRevision(keys_, range->revision).ok()) Need(*range, *deleted, reads, budget);
+      if (CheckRevision(keys_, range->revision).ok()) Need(*range, *earlier, reads, budget);
     } else if (const auto* put = std::get_if<PutRequest>(&op)) {
       Need(*put, reads);
+      ++earlier->puts;
     } else if (const auto* erase = std::get_if<DeleteRangeRequest>(&op)) {
       Need(*erase, reads);
-      deleted->Add(erase->key, erase->end);
+      earlier->deleted.Add(erase->key, erase->end);
     } else {
-      Need(*std::get<NestedTxn>(op), path, at, deleted, reads, budget);
+      Need(*std::get<NestedTxn>(op), path, at, earlier, reads, budget);
     }
   }
 }
 
-// A range with a limit goes as much further as keys before its end are deleted by then.
-void KvExecutor::Need(const RangeRequest& request, const KeyRanges& deleted, store::ReadSet* reads,
+void KvExecutor::Need(const RangeRequest& request, const EarlierWrites& earlier, store::ReadSet* reads,
                       store::ReadBudget* budget) const {
   if (budget->exceeded || request.count_only) return;
-  ExecuteRange(keys_, request, reads, budget);
-  std::int64_t left = LimitOfReading(request);
+
+  // Each earlier put may take one key out of the chosen ones, and a deletion any number of them.
+  store::RangeOptions options = RangeOptionsOf(request);
+  options.budget = budget;
+  const bool has_known_limit = options.limit > 0 && options.scan_limit == 0 && earlier.deleted.empty();
+  options.limit = has_known_limit ? std::min<std::int64_t>(options.limit, INT32_MAX) + earlier.puts : 0;
+  ExecuteRange(keys_, request, options, reads);
+
+  // A range in key order goes as much further as keys before its end are deleted by then.
+  std::int64_t left = options.scan_limit;
   const bool keys_only = request.keys_only && request.target != RangeRequest::SortTarget::kValue;
-  if (deleted.empty() || left == 0 || request.revision > 0 || keys_only) return;
+  if (earlier.deleted.empty() || left == 0 || request.revision > 0 || keys_only) return;
   for (const store::KeyValue& kv : keys_.Range(request.key, request.end, {.keys_only = true}).kvs) {
+    SlicedTask::CountWork(kVisitWork);
     const std::string_view key = kv.key.view();
-    if (deleted.Cover(key, {})) continue;
+    if (earlier.deleted.Cover(key, {})) continue;
     keys_.Get(key, 0, reads);
     if (--left == 0) return;
   }
 }
 
-std::uint64_t ReadBytes(const store::Keyspace& keys, const PutRequest& request) {
+std::uint64_t ReadBytes(const store::Keyspace& keys, const PutRequest& request, store::SizePrecision) {
   return request.prev_kv || request.ignore_value ? keys.SizeOf(request.key, {}) : 0;
 }
-std::uint64_t ReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& request) {
-  return request.prev_kv ? keys.SizeOf(request.key, request.end) : 0;
+std::uint64_t ReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& request,
+                        store::SizePrecision precision) {
+  return request.prev_kv ? keys.SizeOf(request.key, request.end, 0, 0, precision) : 0;
 }
-std::uint64_t ReadBytes(const store::Keyspace& keys, const RangeRequest& request) {
+std::uint64_t ReadBytes(const store::Keyspace& keys, const RangeRequest& request, store::SizePrecision precision) {
   if (request.count_only || request.keys_only || !CheckRevision(keys, request.revision).ok()) return 0;
-  return keys.SizeOf(request.key, request.end, request.revision > 0 ? request.revision : 0, LimitOfReading(request));
+  return keys.SizeOf(request.key, request.end, request.revision > 0 ? request.revision : 0, LimitOfReading(request),
+                     precision);
 }
 
 namespace {
 
-std::uint64_t ReadBytes(const store::Keyspace& keys, const NestedTxn& request) {
-  return request == nullptr ? 0 : coord::ReadBytes(keys, *request);
+std::uint64_t ReadBytes(const store::Keyspace& keys, const NestedTxn& request, store::SizePrecision precision) {
+  return request == nullptr ? 0 : coord::ReadBytes(keys, *request, precision);
 }
 
 }  // namespace
 
 // Both branches count: which one is taken may be known only after the values were read.
-std::uint64_t ReadBytes(const store::Keyspace& keys, const TxnRequest& request) {
+std::uint64_t ReadBytes(const store::Keyspace& keys, const TxnRequest& request, store::SizePrecision precision) {
   std::uint64_t bytes = 0;
   for (const Compare& compare : request.compares) {
-    if (compare.target == Compare::Target::kValue) bytes += keys.SizeOf(compare.key, compare.end);
+    if (compare.target == Compare::Target::kValue) bytes += keys.SizeOf(compare.key, compare.end, 0, 0, precision);
   }
   for (const auto* branch : {&request.success, &request.failure}) {
     for (const RequestOp& op : *branch) {
-      bytes += std::visit([&](const auto& inner) { return ReadBytes(keys, inner); }, op);
+      bytes += std::visit([&](const auto& inner) { return ReadBytes(keys, inner, precision); }, op);
     }
   }
   return bytes;
@@ -289,7 +307,7 @@ namespace {
 
 template <class Request>
 Status CheckBytes(const store::Keyspace& keys, const Request& request) {
-  return ReadBytes(keys, request) > kReadBytesMax ? errors::ReadsTooMuch() : Status();
+  return ReadBytes(keys, request, store::SizePrecision::kExact) > kReadBytesMax ? errors::ReadsTooMuch() : Status();
 }
 
 }  // namespace
@@ -302,19 +320,6 @@ Status CheckReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& req
 }
 Status CheckReadBytes(const store::Keyspace& keys, const TxnRequest& request) {
   return CheckBytes(keys, request);
-}
-
-Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const Fencing& fencing, const TxnRequest& request,
-                                   store::ReadSet* reads, store::ReadBudget* budget) {
-  TxnResponse response;
-  response.succeeded = ComparesHold(keys, fencing, request.compares, reads);
-  const std::vector<RequestOp>& ops = Branch(request, response.succeeded);
-  for (const RequestOp& op : ops) RETURN_IF_ERROR(CheckRevision(keys, std::get<RangeRequest>(op).revision));
-  response.responses.reserve(ops.size());
-  for (const RequestOp& op : ops) {
-    response.responses.emplace_back(ExecuteRange(keys, std::get<RangeRequest>(op), reads, budget));
-  }
-  return response;
 }
 
 }  // namespace quorate::coord

@@ -22,7 +22,6 @@ namespace quorate::coord {
 struct Envelope;
 struct Execution;
 class Fencing;
-class KeyRanges;
 struct State;
 struct WriteSet;
 
@@ -53,10 +52,10 @@ class KvExecutor {
   template <class Request>
   Status CheckReadLimit(const Request& request) const;
   void Choose(const TxnRequest& request, Path* path, store::ReadSet* reads) const;
-  // `deleted`: by the operations before.
-  void Need(const TxnRequest& request, const Path& path, std::size_t* at, KeyRanges* deleted, store::ReadSet* reads,
+  struct EarlierWrites;
+  void Need(const TxnRequest& request, const Path& path, std::size_t* at, EarlierWrites* earlier, store::ReadSet* reads,
             store::ReadBudget* budget) const;
-  void Need(const RangeRequest& request, const KeyRanges& deleted, store::ReadSet* reads,
+  void Need(const RangeRequest& request, const EarlierWrites& earlier, store::ReadSet* reads,
             store::ReadBudget* budget) const;
   Status Validate(const PutRequest& request, const State& state) const;
   Status Validate(const TxnRequest& request, const Path& path, std::size_t* at, const State& state) const;
@@ -78,10 +77,6 @@ class KvExecutor {
   const bool limits_reads_;
 };
 
-// A transaction of plain ranges, on local state, outside the log.
-Result<TxnResponse> ExecuteReadTxn(const store::Keyspace& keys, const Fencing& fencing, const TxnRequest& request,
-                                   store::ReadSet* reads, store::ReadBudget* budget = nullptr);
-
 // A command brings no more than this of the keyspace into memory: values that it compares, ranges that it reads,
 // previous values that it answers with. Sizes are in the index of every member, so all refuse the same commands.
 inline constexpr std::uint64_t kReadBytesMax = 64 << 20;
@@ -89,9 +84,9 @@ Status CheckReadBytes(const store::Keyspace& keys, const PutRequest& request);
 Status CheckReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& request);
 Status CheckReadBytes(const store::Keyspace& keys, const TxnRequest& request);
 // What that is judged by.
-std::uint64_t ReadBytes(const store::Keyspace& keys, const PutRequest& request);
-std::uint64_t ReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& request);
-std::uint64_t ReadBytes(const store::Keyspace& keys, const RangeRequest& request);
-std::uint64_t ReadBytes(const store::Keyspace& keys, const TxnRequest& request);
+std::uint64_t ReadBytes(const store::Keyspace& keys, const PutRequest& request, store::SizePrecision precision);
+std::uint64_t ReadBytes(const store::Keyspace& keys, const DeleteRangeRequest& request, store::SizePrecision precision);
+std::uint64_t ReadBytes(const store::Keyspace& keys, const RangeRequest& request, store::SizePrecision precision);
+std::uint64_t ReadBytes(const store::Keyspace& keys, const TxnRequest& request, store::SizePrecision precision);
 
 }  // namespace quorate::coord

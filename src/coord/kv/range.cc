@@ -16,9 +16,7 @@ using store::KeyValue;
 using Order = RangeRequest::SortOrder;
 using Target = RangeRequest::SortTarget;
 
-bool HasRevisionBounds(const RangeRequest& request) {
-  return request.min_mod != 0 || request.max_mod != 0 || request.min_create != 0 || request.max_create != 0;
-}
+static_assert(static_cast<int>(Target::kValue) == static_cast<int>(store::SortBy::kValue));
 
 bool WithinBounds(const RangeRequest& request, const KeyValue& kv) {
   return (request.max_mod == 0 || kv.mod_revision <= request.max_mod) &&
@@ -86,31 +84,44 @@ bool MissingHolds(const Compare& compare) {
   return compare.target != Compare::Target::kValue && Holds(compare, KeyValue{});
 }
 
-bool Holds(const store::Keyspace& keys, const Compare& compare, store::ReadSet* reads) {
-  Revision at = 0;
+// Reads at `at`, or at the newest revision if that is zero.
+bool Holds(const store::Keyspace& keys, const Compare& compare, Revision at, store::ReadSet* reads,
+           store::ReadBudget* budget) {
   if (QUORATE_BUG(coord_compare_at_previous_revision) && keys.revision() > keys.compact_revision() + 1) {
     at = keys.revision() - 1;
   }
-  if (compare.end.empty()) {
-    const bool meta = compare.target != Compare::Target::kValue && at == 0;
-    const std::optional<KeyValue> kv = meta ? keys.GetMeta(compare.key) : keys.Get(compare.key, at, reads);
+  const bool reads_value = compare.target == Compare::Target::kValue;
+  if (compare.end.empty() && at == 0) {
+    const std::optional<KeyValue> kv = reads_value ? keys.Get(compare.key, 0, reads) : keys.GetMeta(compare.key);
     return kv ? Holds(compare, *kv) : MissingHolds(compare);
   }
-  const store::RangeResult range = keys.Range(
-      compare.key, compare.end, {.revision = at, .keys_only = compare.target != Compare::Target::kValue}, reads);
-  if (range.kvs.empty()) return MissingHolds(compare);
-  return std::all_of(range.kvs.begin(), range.kvs.end(), [&](const KeyValue& kv) { return Holds(compare, kv); });
+
+  // The compare holds unless the range has a key that violates it.
+  const store::KeyFilter violates{reads_value ? store::RecordPart::kValue : store::RecordPart::kMetadata,
+                                  [&compare](const KeyValue& kv) { return !Holds(compare, kv); }};
+  const store::RangeResult range =
+      keys.Range(compare.key, compare.end,
+                 {.revision = at, .limit = 1, .keys_only = true, .budget = budget, .filter = &violates}, reads);
+  return range.count == 0 ? MissingHolds(compare) : range.kvs.empty();
+}
+
+bool FenceCompareHolds(const Fencing& fencing, std::string_view lock, const Compare& compare) {
+  const std::optional<KeyValue> held = fencing.VirtualKey(lock, compare);
+  return held ? Holds(compare, *held) : MissingHolds(compare);
 }
 
 }  // namespace
 
-Status CheckRevision(const store::Keyspace& keys, Revision revision) {
+Status CheckRevision(const ReadableRevisions& readable, Revision revision) {
   if (revision == 0) return {};
-  if (revision > keys.revision()) return errors::FutureRevision();
+  if (revision > readable.newest) return errors::FutureRevision();
   // etcd's store that was never compacted says it was at -1, so that -1 is not refused.
-  const Revision compacted = keys.compact_revision() > 0 ? keys.compact_revision() : -1;
-  if (revision < compacted) return errors::Compacted();
+  if (revision < (readable.compacted > 0 ? readable.compacted : -1)) return errors::Compacted();
   return {};
+}
+
+bool HasRevisionBounds(const RangeRequest& request) {
+  return request.min_mod != 0 || request.max_mod != 0 || request.min_create != 0 || request.max_create != 0;
 }
 
 // One more tells whether there are more. Without an order the limit counts in key order, whatever the target: etcd cuts
@@ -122,16 +133,36 @@ std::int64_t LimitOfReading(const RangeRequest& request) {
   return limited && cut_first && !HasRevisionBounds(request) ? request.limit + 1 : 0;
 }
 
+store::RangeOptions RangeOptionsOf(const RangeRequest& request) {
+  return {.revision = std::max<Revision>(request.revision, 0),
+          .limit = std::max<std::int64_t>(request.limit, 0),
+          .keys_only = request.keys_only,
+          .count_only = request.count_only,
+          .sizes_only = request.sizes_only,
+          .sort_by = static_cast<store::SortBy>(request.target),
+          .descending = request.order == Order::kDescend,
+          .scan_limit = LimitOfReading(request)};
+}
+
 RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& request, store::ReadSet* reads,
-                           store::ReadBudget* budget) {
-  store::RangeOptions options;
-  options.revision = std::max<Revision>(request.revision, 0);
-  options.limit = LimitOfReading(request);
-  options.keys_only = request.keys_only && request.target != Target::kValue;
-  options.count_only = request.count_only;
-  options.sizes_only = request.sizes_only;
+                           store::ReadBudget* budget, Revision latest) {
+  store::RangeOptions options = RangeOptionsOf(request);
+  if (options.revision == 0) options.revision = latest;
   options.budget = budget;
-  return ShapeRange(request, keys.Range(request.key, request.end, options, reads));
+  return ExecuteRange(keys, request, options, reads);
+}
+
+RangeResponse ExecuteRange(const store::Keyspace& keys, const RangeRequest& request, store::RangeOptions options,
+                           store::ReadSet* reads) {
+  store::KeyFilter bounds;
+  if (HasRevisionBounds(request)) {
+    if (request.min_create != 0 || request.max_create != 0) bounds.reads = store::RecordPart::kMetadata;
+    bounds.accepts = [&request](const KeyValue& kv) { return WithinBounds(request, kv); };
+    options.filter = &bounds;
+  }
+
+  store::RangeResult range = keys.Range(request.key, request.end, options, reads);
+  return {std::move(range.kvs), range.more, range.count};
 }
 
 RangeResponse ShapeRange(const RangeRequest& request, store::RangeResult range) {
@@ -159,10 +190,45 @@ bool ComparesHold(const store::Keyspace& keys, const Fencing& fencing, const std
                   store::ReadSet* reads) {
   return std::all_of(compares.begin(), compares.end(), [&](const Compare& compare) {
     const std::optional<std::string_view> lock = fencing.LockNameOf(compare.key, compare.end);
-    if (!lock) return Holds(keys, compare, reads);
-    const std::optional<KeyValue> held = fencing.VirtualKey(*lock, compare);
-    return held ? Holds(compare, *held) : MissingHolds(compare);
+    return lock ? FenceCompareHolds(fencing, *lock, compare) : Holds(keys, compare, 0, reads, nullptr);
   });
+}
+
+ReadOnlyTxn::ReadOnlyTxn(const store::Keyspace& keys, const Fencing& fencing, const TxnRequest& request)
+    : keys_(keys), request_(request), readable_(ReadableRevisions::Of(keys)) {
+  for (const Compare& compare : request.compares) {
+    if (const std::optional<std::string_view> lock = fencing.LockNameOf(compare.key, compare.end)) {
+      fence_compares_hold_ = fence_compares_hold_ && FenceCompareHolds(fencing, *lock, compare);
+    } else {
+      key_compares_.push_back(&compare);
+    }
+  }
+}
+
+Revision ReadOnlyTxn::oldest_revision() const {
+  Revision oldest = readable_.newest;
+  for (const auto* branch : {&request_.success, &request_.failure}) {
+    for (const RequestOp& op : *branch) {
+      const Revision revision = std::get<RangeRequest>(op).revision;
+      if (revision > 0 && CheckRevision(readable_, revision).ok()) oldest = std::min(oldest, revision);
+    }
+  }
+  return oldest;
+}
+
+Result<TxnResponse> ReadOnlyTxn::Execute(store::ReadSet* reads, store::ReadBudget* budget) const {
+  const Revision latest = reads != nullptr && reads->long_read != nullptr ? readable_.newest : 0;
+  const auto holds = [&](const Compare* compare) { return Holds(keys_, *compare, latest, reads, budget); };
+  TxnResponse response;
+  response.succeeded = fence_compares_hold_ && std::ranges::all_of(key_compares_, holds);
+
+  const std::vector<RequestOp>& ops = response.succeeded ? request_.success : request_.failure;
+  for (const RequestOp& op : ops) RETURN_IF_ERROR(CheckRevision(readable_, std::get<RangeRequest>(op).revision));
+  response.responses.reserve(ops.size());
+  for (const RequestOp& op : ops) {
+    response.responses.emplace_back(ExecuteRange(keys_, std::get<RangeRequest>(op), reads, budget, latest));
+  }
+  return response;
 }
 
 }  // namespace quorate::coord

@@ -16,7 +16,7 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::size_t kVisitCountBatch = 32;
+constexpr std::int64_t kSampledKeys = 1'024;
 constexpr std::uint64_t kBytesPerVisit = 2048;      // A large record counts as several keys.
 constexpr std::uint64_t kResponseBytesPerKey = 80;  // Overhead in addition to the key and the value.
 
@@ -83,15 +83,11 @@ class OwnPuts {
   std::vector<std::uint64_t> bytes_before_ = {0};
 };
 
-// Estimates how many index entries `scan` visits. It counts in batches with Machine::StopOf, which returns the key
-// after a given number of entries. Those include deleted keys, which a range has to skip until they are compacted.
+// Estimates how many index entries `scan` visits. Those include deleted keys, which a range has to skip until they are
+// compacted.
 std::uint64_t CountStoredKeyVisits(const Machine& machine, const FlatTxn::Scan& scan) {
-  RangeRequest rest{.key = std::string(scan.key), .end = std::string(scan.end)};
-  std::uint64_t visits = machine.ReadBytes(rest) / kBytesPerVisit;
-  while (!(rest.key = machine.StopOf(rest, kVisitCountBatch, std::numeric_limits<std::uint64_t>::max())).empty()) {
-    visits += kVisitCountBatch;
-  }
-  return visits;
+  const RangeRequest range{.key = std::string(scan.key), .end = std::string(scan.end)};
+  return machine.ReadBytes(range) / kBytesPerVisit + machine.CountIndexEntries(range);
 }
 
 Status CheckVisits(const Machine& machine, const FlatTxn& txn, std::size_t spare_visits) {
@@ -117,11 +113,19 @@ Result<std::uint64_t> KeysOnlyBytes(const Machine& machine, const RangeRequest& 
   RangeRequest probe{.key = range.key, .end = range.end, .limit = LimitOfReading(range), .revision = range.revision};
   const bool loads_records = range.revision > 0 || range.target == RangeRequest::SortTarget::kValue;
   std::uint64_t bytes = loads_records ? machine.ReadBytes(probe) : 0;
-  probe.revision = 0;  // The newest keys are in memory.
+
+  // The first keys stand for all of them. The newest ones are in memory.
+  const std::int64_t limit =
+      std::exchange(probe.limit, std::min(probe.limit > 0 ? probe.limit : kSampledKeys, kSampledKeys));
+  probe.revision = 0;
   probe.keys_only = true;
-  ASSIGN_OR_RETURN(const RangeResponse keys, machine.Range(probe));
-  for (const store::KeyValue& kv : keys.kvs) bytes += kv.key.size() + kResponseBytesPerKey;
-  return bytes;
+  ASSIGN_OR_RETURN(const RangeResponse sample, machine.Range(probe));
+  if (sample.kvs.empty()) return bytes;
+
+  std::uint64_t sample_bytes = 0;
+  for (const store::KeyValue& kv : sample.kvs) sample_bytes += kv.key.size() + kResponseBytesPerKey;
+  const auto keys = static_cast<std::uint64_t>(limit > 0 ? std::min(limit, sample.count) : sample.count);
+  return bytes + sample_bytes * keys / sample.kvs.size();
 }
 
 Status CheckExtraReadBytes(const Machine& machine, const FlatTxn& txn) {

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/hex.h"
+#include "base/sliced_task.h"
 #include "coord/execution.h"
 #include "coord/plan.h"
 #include "coord/txn/participant.h"
@@ -10,16 +11,16 @@
 namespace quorate::coord {
 namespace {
 
-constexpr std::uint64_t kLeaseBytes = 64;  // etcd's estimate.
-
 // Lists the keys of a session that this command is about to end.
 void AddKeysOfSession(std::int64_t id, const char* operation, const Execution& run) {
   const Sessions& sessions = run.state.sessions;
   if (!run.changes.enabled() || !sessions.Exists(id)) return;
   const bool is_lease = sessions.record(id).kind == SessionRecord::Kind::kLease;
   const std::string owner = (is_lease ? "lease " : "session ") + Hex(id, 16);
-  for (const std::string_view key : sessions.KeysOf(id))
+  for (const std::string_view key : sessions.KeysOf(id)) {
+    SlicedTask::CountWork(kCopyWork);
     run.changes.Add({kKeyKind, operation, std::string(key), owner, run.keys().revision() + 1});
+  }
 }
 
 // Calls `end`, which ends some of the sessions in `ids` and deletes their keys in one revision. Then deletes the

@@ -50,6 +50,15 @@ void AddKeyAccesses(const ExpireRequest& expire, KeyAccesses* accesses);
 void AddKeyAccesses(const CloseSessionRequest& close, KeyAccesses* accesses);
 void AddKeyAccesses(const RenewSessionsRequest& renew, KeyAccesses* accesses);
 
+constexpr bool MayBeLong(const LeaseRevokeRequest&) {
+  return true;
+}
+constexpr bool MayBeLong(const ExpireRequest&) {
+  return true;
+}
+constexpr bool MayBeLong(const CloseSessionRequest&) {
+  return true;
+}
 std::uint64_t AddsBytes(const LeaseGrantRequest& grant);
 
 Result<LeaseGrantResponse> Execute(const LeaseGrantRequest& grant, const Execution& run);

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 
@@ -56,6 +57,7 @@ void Sessions::Load() {
     const auto [owner, fresh] = owner_.emplace(std::string(k.rest()), lease);
     if (!fresh) return tables_.Damaged("the list of keys of session " + std::to_string(owner->second));
     session->second->keys.insert(owner);
+    attached_key_bytes_ += owner->first.size();
   });
 }
 
@@ -72,6 +74,7 @@ const SessionRecord& Sessions::record(std::int64_t id) const {
 }
 
 void Sessions::AddToViews(std::int64_t lease, Session session) {
+  if (session.kind == Kind::kLease) ++lease_count_;
   deadlines_.insert({session.deadline_ns, lease});
   sessions_.emplace(lease, std::make_unique<Session>(std::move(session)));
 }
@@ -207,10 +210,15 @@ ExpireResponse Sessions::Expire(const ExpireRequest& request, std::uint64_t now_
     if (found == sessions_.end()) continue;
     if (found->second->deadline_ns > now_ns && !QUORATE_BUG(coord_lease_expiry_not_rechecked)) continue;
     ended.push_back(lease);
-    for (const Owners::iterator owner : found->second->keys) keys.push_back(owner->first);
+    keys.append_range(KeysOf(lease));
   }
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());  // the request may name a lease twice
+  if (ended.size() > 1) {
+    std::ranges::sort(keys, [](std::string_view a, std::string_view b) {
+      SlicedTask::CountWork(1);
+      return a < b;
+    });
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());  // the request may name a lease twice
+  }
   for (const std::string_view key : keys) CHECK(mvcc_.Delete(key)) << "an attached key must exist";
   for (const std::int64_t lease : ended) {
     const Found found = sessions_.find(lease);
@@ -221,11 +229,15 @@ ExpireResponse Sessions::Expire(const ExpireRequest& request, std::uint64_t now_
 
 void Sessions::End(Found found) {
   const std::int64_t id = found->first;
-  const Session& session = *found->second;
-  for (const Owners::iterator owner : session.keys) {
+  Session& session = *found->second;
+  while (!session.keys.empty()) {
+    SlicedTask::CountWork(kChangeWork / 2);
+    const auto owner = session.keys.extract(session.keys.begin()).value();
     tables_.Erase(Table::kSessionKey, EncodeAttachment(id, owner->first), {});
+    attached_key_bytes_ -= owner->first.size();
     owner_.erase(owner);
   }
+  if (session.kind == Kind::kLease) --lease_count_;
   tables_.Erase(Table::kSession, EncodeId(id), EncodeSession(session));
   deadlines_.erase({session.deadline_ns, id});
   sessions_.erase(found);
@@ -238,12 +250,20 @@ void Sessions::Attach(std::string_view key, std::int64_t lease) {
     if (owner->second == lease) return;
     sessions_.at(owner->second)->keys.erase(owner);
     tables_.Erase(Table::kSessionKey, EncodeAttachment(owner->second, key), {});
+    attached_key_bytes_ -= key.size();
     owner_.erase(owner);
   }
   if (lease == 0) return;
   tables_.Insert(Table::kSessionKey, EncodeAttachment(lease, key), {});
   const auto attached = owner_.emplace(std::string(key), lease).first;
   sessions_.at(lease)->keys.insert(attached);
+  attached_key_bytes_ += key.size();
+}
+
+std::uint64_t Sessions::memory_bytes() const {
+  constexpr std::uint64_t kSessionBytes = 150;     // The object, and its entries in two trees.
+  constexpr std::uint64_t kAttachmentBytes = 140;  // Its nodes in two trees.
+  return sessions_.size() * kSessionBytes + owner_.size() * kAttachmentBytes + attached_key_bytes_;
 }
 
 std::optional<LeaseInfo> Sessions::Find(std::int64_t lease, bool with_keys, std::uint64_t now_ns) const {
@@ -288,7 +308,12 @@ std::vector<std::string_view> Sessions::KeysOf(std::int64_t id) const {
   std::vector<std::string_view> keys;
   const auto found = sessions_.find(id);
   if (found == sessions_.end()) return keys;
-  for (const Owners::iterator owner : found->second->keys) keys.push_back(owner->first);
+
+  keys.reserve(found->second->keys.size());
+  for (const auto owner : found->second->keys) {
+    SlicedTask::CountWork(kVisitWork);
+    keys.push_back(owner->first);
+  }
   return keys;
 }
 

@@ -37,6 +37,8 @@
 namespace quorate::coord {
 
 inline constexpr std::int64_t kLeaseTtlMax = 9'000'000'000;  // seconds; etcd's
+inline constexpr std::uint64_t kLeaseBytes = 64;  // What a lease counts against the quota. It is etcd's estimate.
+inline constexpr std::uint32_t kLeasesInQuotaLevel = 13;
 inline constexpr std::uint64_t kSessionTtlMinMs = 100;
 inline constexpr std::uint64_t kSessionTtlMaxMs = 86'400'000;  // a day, as Consul's
 
@@ -83,6 +85,8 @@ class Sessions {
   std::vector<std::int64_t> All() const;  // leases; the one that ends first comes first, as etcd lists them
   std::vector<SessionId> AllNative() const;
   bool empty() const { return sessions_.empty(); }
+  std::uint64_t lease_count() const { return lease_count_; }
+  std::uint64_t memory_bytes() const;  // An estimate.
   const absl::btree_set<Deadline>& deadlines() const { return deadlines_; }
   std::size_t KeyCount(std::int64_t lease) const;
   std::vector<std::string_view> KeysOf(std::int64_t id) const;  // of a lease or native session; sorted
@@ -116,6 +120,8 @@ class Sessions {
   ById sessions_;
   absl::btree_set<Deadline> deadlines_;
   Owners owner_;  // attached key -> lease
+  std::uint64_t lease_count_ = 0;
+  std::uint64_t attached_key_bytes_ = 0;
 };
 
 }  // namespace quorate::coord

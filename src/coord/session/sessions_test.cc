@@ -83,7 +83,7 @@ TEST_F(LeaseTest, LeaseKeepsItsKeysForAsLongAsTheClockWasPaused) {
   m_->OnLeadership(Leads(true), start_ns);
   run_periodic_tasks_at(start_ns);
 
-  m_->PauseClock(start_ns, kMinute);
+  m_->ScheduleClockPause(start_ns, {start_ns, kMinute});
 
   run_periodic_tasks_at(start_ns + kMinute);
   EXPECT_EQ(m_.Value("key"), "value");

@@ -94,13 +94,14 @@ void ClusterTime::GoOnAs(const ClusterTime& former) {
   if (!QUORATE_BUG(coord_clock_stops_after_snapshot)) stamps_as_ = former.stamps_as_;
   base_ns_ = former.base_ns_;
   base_monotonic_ns_ = former.base_monotonic_ns_;
+  pause_ = former.pause_;
 }
 
 std::uint64_t ClusterTime::Project(std::uint64_t monotonic_ns) const {
   if (!leads_) return applied_ns_;
   if (held_) return std::max<std::uint64_t>(applied_ns_, 1);  // A stamp of 0 would say nothing.
   const std::uint64_t passed = monotonic_ns > base_monotonic_ns_ ? monotonic_ns - base_monotonic_ns_ : 0;
-  return std::max(base_ns_ + passed, applied_ns_);
+  return std::max(base_ns_ + passed - PausedSinceBase(monotonic_ns), applied_ns_);
 }
 
 std::uint64_t ClusterTime::Stamp(std::uint64_t monotonic_ns) {
@@ -113,10 +114,13 @@ std::uint64_t ClusterTime::Stamp(std::uint64_t monotonic_ns) {
   return now;
 }
 
-void ClusterTime::Pause(std::uint64_t monotonic_ns, std::uint64_t duration_ns) {
-  if (!leads_) return;
-  Stamp(monotonic_ns);
-  base_monotonic_ns_ += duration_ns;
+std::uint64_t ClusterTime::PausedSinceBase(std::uint64_t monotonic_ns) const {
+  return pause_.ElapsedAt(std::max(monotonic_ns, base_monotonic_ns_)) - pause_.ElapsedAt(base_monotonic_ns_);
+}
+
+void ClusterTime::SchedulePause(std::uint64_t monotonic_ns, const ClockPause& pause) {
+  base_monotonic_ns_ += PausedSinceBase(monotonic_ns);
+  pause_ = pause;
 }
 
 }  // namespace quorate::coord

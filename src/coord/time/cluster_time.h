@@ -20,6 +20,7 @@
 
 #include "consensus/core.h"
 #include "coord/tables.h"
+#include "coord/time/clock_pause.h"
 
 namespace quorate::coord {
 
@@ -53,13 +54,16 @@ class ClusterTime {
   // What a stamp made now would say. Not advancing where this member does not lead.
   std::uint64_t Project(std::uint64_t monotonic_ns) const;
   std::uint64_t Stamp(std::uint64_t monotonic_ns);
-  // Stops a leader's clock for `duration_ns`, from now or from the end of an earlier pause.
-  void Pause(std::uint64_t monotonic_ns, std::uint64_t duration_ns);
+  // Ends the present pause of a leader's clock, and sets the next one. A pause is scheduled ahead, so that it also
+  // takes effect if this thread stalls. REQUIRES that `pause` does not begin before `monotonic_ns`.
+  void SchedulePause(std::uint64_t monotonic_ns, const ClockPause& pause);
   // What a stamp says of its leader.
   consensus::Ballot stamps_as() const { return stamps_as_; }
   std::uint64_t last_stamp_monotonic_ns() const { return base_monotonic_ns_; }
 
  private:
+  std::uint64_t PausedSinceBase(std::uint64_t monotonic_ns) const;
+
   Tables& tables_;
   std::uint64_t applied_ns_ = 0;
   consensus::Ballot newest_;  // of those whose stamps were applied (kTime holds it, too)
@@ -69,6 +73,7 @@ class ClusterTime {
   // The leader's clock: base_ns_ of cluster time was at base_monotonic_ns_ of its own.
   std::uint64_t base_ns_ = 0;
   std::uint64_t base_monotonic_ns_ = 0;
+  ClockPause pause_;
 };
 
 }  // namespace quorate::coord

@@ -78,6 +78,10 @@ inline constexpr auto kFields<PartReply> = std::tuple(&PartReply::bytes);
 void EncodeBody(const PreparePart& part, Writer* out);
 void DecodeBody(BodyReader* in, PreparePart* part);
 void AddKeyAccesses(const PreparePart& part, KeyAccesses* accesses);
+bool MayBeLong(const PreparePart& part);
+constexpr bool MayBeLong(const ApplyPartActions&) {
+  return true;
+}
 std::uint64_t AddsBytes(const PreparePart& part);
 void Need(const PreparePart& part, const State& state, store::ReadSet* reads);
 

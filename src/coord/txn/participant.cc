@@ -141,9 +141,9 @@ Revision CommitBranch(const AttemptSpec& spec, const Branch& branch, bool succee
   run.state.timeline->Begin();
   for (const Change& change : branch.changes) {
     if (change.erases) {
-      const store::RangeResult range = keys.Range(change.key, change.value_or_end, {.keys_only = true});
-      for (const store::KeyValue& kv : range.kvs) erase(kv.key.view());
-      if (range.count != 0) record("delete", change.key, change.value_or_end, range.count);
+      const std::int64_t deleted = keys.DeleteRange(change.key, change.value_or_end,
+                                                    [&sessions](std::string_view key) { sessions.Detach(key); });
+      if (deleted != 0) record("delete", change.key, change.value_or_end, deleted);
     } else if (change.lease != 0 && !sessions.Exists(change.lease)) {
       if (run.changes.wants_all_writes() && keys.Exists(change.key)) record("expire", change.key, {}, 0);
       erase(change.key);  // The session ended with its lock ticket. Act as if that happened just after this put.

@@ -6,6 +6,7 @@
 
 #include "base/time_units.h"
 #include "coord/execution.h"
+#include "coord/kv/commands.h"
 #include "coord/txn/dry_run.h"
 #include "coord/txn/errors.h"
 #include "coord/txn/participant.h"
@@ -128,6 +129,10 @@ Result<Vote> CastVote(const PreparePart& part, const Execution& run) {
 
 }  // namespace
 }  // namespace cross_space
+
+bool MayBeLong(const PreparePart& part) {
+  return !part.unchanged.empty() || MayBeLong(*part.request);
+}
 
 void Need(const PreparePart& part, const State& state, store::ReadSet* reads) {
   const TxnRequest& request = *part.request;

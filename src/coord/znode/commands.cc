@@ -1,15 +1,24 @@
 #include "coord/znode/commands.h"
 
+#include <algorithm>
 #include <string>
 
 #include "base/bug.h"
 #include "base/hex.h"
+#include "base/sliced_task.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/periodic_tasks.h"
 #include "coord/znode/transaction.h"
 
 namespace quorate::coord {
+
+// Each operation of a multi may notify thousands of watchers.
+bool MayBeLong(const WriteZnodes& write) {
+  constexpr std::size_t kShortMultiOpsMax = 8;
+  return write.ops.size() > kShortMultiOpsMax ||
+         std::ranges::contains(write.ops, ZnodeOp::Type::kDeleteTree, &ZnodeOp::type);
+}
 
 std::uint64_t AddsBytes(const WriteZnodes& write) {
   std::uint64_t bytes = 0;
@@ -26,6 +35,7 @@ Result<ZnodesWritten> Execute(const WriteZnodes& write, const Execution& run) {
   ZnodeTransaction transaction(run);
   ZnodesWritten written;
   for (const ZnodeOp& op : write.ops) {
+    SlicedTask::CountWork(kChangeWork);
     if (QUORATE_BUG(zk_multi_fires_in_part)) run.znode_feed.DiscardEvents();
     written.code = transaction.Run(write, op, &written.results.emplace_back());
     if (written.code == ZnodeCode::kOk) continue;
@@ -82,8 +92,10 @@ void EndZnodeSession(SessionId id, bool expired, const Execution& run) {
   ZnodeTree& tree = run.state.znodes;
   if (!tree.sessions().contains(id)) return;
   ZnodeTransaction transaction(run);
-  for (const std::string& path : tree.EphemeralsOf(id)) {
+  for (std::string& listed : tree.EphemeralsOf(id)) {
+    const std::string path = std::move(listed);  // A million paths must not be freed in one step.
     transaction.Remove(path);
+    tree.DiscardUndoLog();
     if (expired && !run.changes.wants_all_writes()) continue;
     run.changes.Add(
         {kZnodeKind, expired ? "expire" : "delete", path, "session 0x" + Hex(id.value), transaction.zxid()});

@@ -59,6 +59,10 @@ inline constexpr auto kFields<ImportZnodes> =
     std::tuple(&ImportZnodes::is_first_step, &ImportZnodes::erase, &ImportZnodes::put, &ImportZnodes::sessions,
                &ImportZnodes::final_zxid);
 
+bool MayBeLong(const WriteZnodes& write);
+constexpr bool MayBeLong(const ReapZnodes&) {
+  return true;
+}
 std::uint64_t AddsBytes(const WriteZnodes& write);
 std::uint64_t AddsBytes(const ImportZnodes& step);
 

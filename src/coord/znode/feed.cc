@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/sliced_task.h"
 #include "coord/state.h"
 
 namespace quorate::coord {
@@ -24,9 +25,26 @@ std::optional<std::uint64_t> ZnodeFeed::TimeoutMs(SessionId session) const {
   return state_->sessions.record(static_cast<std::int64_t>(session.value)).ttl_ms;
 }
 
+bool ZnodeFeed::is_applying_long_command() const {
+  return state_->buffer->in_long_entry();
+}
+
+void ZnodeFeed::AfterLongCommand(std::function<void()> task) const {
+  state_->buffer->AfterLongEntry(std::move(task));
+}
+
 void ZnodeFeed::NotifyListener(const Envelope& envelope, const CommandOutcome& outcome) {
   if (QUORATE_BUG(zk_event_behind_answer)) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
-  for (const ZnodeEvent& event : std::exchange(events_, {})) listener_->OnEvent(event);
+  // The listener may be removed while the task is suspended.
+  for (; !events_.empty(); events_.pop_front()) {
+    const std::size_t notified = listener_ == nullptr ? 0 : listener_->OnEvent(events_.front());
+    SlicedTask::CountWork((1 + notified) * kCopyWork);
+  }
+  if (listener_ == nullptr) {
+    detached_.clear();
+    return;
+  }
+
   if (envelope.session) listener_->OnExecuted(envelope.session, envelope.sequence, outcome);
   for (const SessionId session : std::exchange(detached_, {})) listener_->OnDetached(session);
 }

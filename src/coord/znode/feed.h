@@ -4,10 +4,12 @@
 //
 // The listener is called between two commands, so it reads exactly the state after the first. This is how a read
 // between two pipelined writes sees the first write and not the second. The listener must not call the backend from its
-// callbacks.
+// callbacks. The events of a long command are reported over several turns of the event loop.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,7 +37,7 @@ struct ZnodeEvent {
 class ZnodeListener {
  public:
   virtual ~ZnodeListener() = default;
-  virtual void OnEvent(const ZnodeEvent& event) = 0;
+  virtual std::size_t OnEvent(const ZnodeEvent& event) = 0;  // Returns the number of watchers that it has notified.
   virtual void OnExecuted(SessionId session, std::uint64_t sequence, const CommandOutcome& outcome) = 0;
   virtual void OnDetached(SessionId session) = 0;  // The session has ended or moved to another connection.
   virtual void OnSnapshotInstalled() = 0;          // The events that the snapshot covers are not reported.
@@ -51,6 +53,10 @@ class ZnodeFeed {
   std::optional<std::uint64_t> LastSequence(SessionId session) const;  // nullopt if there is no such session.
   std::optional<std::uint64_t> TimeoutMs(SessionId session) const;     // nullopt unless it is a ZooKeeper session.
 
+  // See Machine::is_applying_long_command. While it is true, the tree and the revision must not be shown to a client.
+  bool is_applying_long_command() const;
+  void AfterLongCommand(std::function<void()> task) const;
+
   // The methods below are for the state machine. It records effects while it applies a command, and then calls Publish.
   void RecordEvent(ZnodeEvent::Type type, std::string_view path, const std::shared_ptr<const IndexedAcl>& acl,
                    Revision zxid) {
@@ -61,7 +67,7 @@ class ZnodeFeed {
   }
   void DiscardEvents() { events_.clear(); }
   void Publish(const Envelope& envelope, const CommandOutcome& outcome) {
-    if (listener_ != nullptr) NotifyListener(envelope, outcome);
+    if (listener_ != nullptr || !events_.empty() || !detached_.empty()) NotifyListener(envelope, outcome);
   }
   // Switches to the state of a newly installed snapshot.
   void Rebase(const State& state);
@@ -71,7 +77,7 @@ class ZnodeFeed {
 
   const State* state_;
   ZnodeListener* listener_ = nullptr;
-  std::vector<ZnodeEvent> events_;
+  std::deque<ZnodeEvent> events_;
   std::vector<SessionId> detached_;
 };
 

@@ -7,6 +7,7 @@
 
 #include "base/bug.h"
 #include "base/quantities.h"
+#include "base/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"
@@ -122,6 +123,7 @@ ZnodeCode ZnodeTransaction::DeleteTree(const WriteZnodes& write, const ZnodeOp& 
 }
 
 void ZnodeTransaction::Remove(std::string_view path) {
+  SlicedTask::CountWork(kChangeWork);
   const std::string_view parent_path = ParentOf(path);
   const Znode node = tree_.Find(path).value_or(Znode());
   const Znode parent = tree_.Find(parent_path).value_or(Znode());

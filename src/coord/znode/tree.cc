@@ -1,8 +1,10 @@
 #include "coord/znode/tree.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "base/bug.h"
+#include "base/sliced_task.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {
@@ -12,6 +14,9 @@ constexpr std::size_t kUndoLogCapacityMax = 256;  // The number of entries that 
 
 template <class UndoLog>
 void ClearUndoLog(UndoLog* undo_log) {
+  if (undo_log->size() > kUndoLogCapacityMax) {
+    for (; !undo_log->empty(); undo_log->pop_back()) SlicedTask::CountWork(kVisitWork);
+  }
   undo_log->clear();
   if (undo_log->capacity() > kUndoLogCapacityMax) undo_log->shrink_to_fit();
 }
@@ -140,7 +145,10 @@ std::vector<std::string> ZnodeTree::Subtree(std::string_view path) const {
   if (path.empty() || !Find(path)) return {};
   std::vector<std::string> paths{std::string(path)};
   ForEachDirectoryFrom(path, [&](std::string_view parent, const Children& children) {
-    for (const PackedZnode& child : children) paths.push_back(ChildOf(parent, child.name()));
+    for (const PackedZnode& child : children) {
+      SlicedTask::CountWork(kCopyWork);
+      paths.push_back(ChildOf(parent, child.name()));
+    }
   });
   std::reverse(paths.begin(), paths.end());
   return paths;
@@ -163,6 +171,7 @@ std::vector<std::string> ZnodeTree::EphemeralsOf(SessionId session) const {
   const auto owner = static_cast<std::int64_t>(session.value);
   std::vector<std::string> paths;
   for (auto it = ephemerals_.lower_bound({owner, ""}); it != ephemerals_.end() && it->first == owner; ++it) {
+    SlicedTask::CountWork(kCopyWork);
     paths.push_back(it->second);
   }
   return paths;
@@ -259,15 +268,25 @@ void ZnodeTree::Erase(std::string_view path) {
   node_undo_log_.emplace_back(path, Exchange(path, PackedZnode()));
 }
 
-void ZnodeTree::Commit() {
+void ZnodeTree::DiscardUndoLog() {
   ClearUndoLog(&node_undo_log_);
   ClearUndoLog(&counts_undo_log_);
+}
+
+void ZnodeTree::Commit() {
+  DiscardUndoLog();
   acls_.Sweep();
 }
 
 void ZnodeTree::Rollback() {
-  for (auto it = node_undo_log_.rbegin(); it != node_undo_log_.rend(); ++it) Exchange(it->first, std::move(it->second));
-  for (auto it = counts_undo_log_.rbegin(); it != counts_undo_log_.rend(); ++it) Exchange(it->first, it->second);
+  for (auto& [path, node] : node_undo_log_ | std::views::reverse) {
+    SlicedTask::CountWork(kChangeWork);
+    Exchange(path, std::move(node));
+  }
+  for (const auto& [path, counts] : counts_undo_log_ | std::views::reverse) {
+    SlicedTask::CountWork(kChangeWork);
+    Exchange(path, counts);
+  }
   Commit();
 }
 

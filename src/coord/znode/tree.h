@@ -70,6 +70,7 @@ class ZnodeTree {
   void Erase(std::string_view path);  // REQUIRES that the znode exists and has no children.
   void Commit();
   void Rollback();
+  void DiscardUndoLog();  // The changes so far can no longer be rolled back. Commit must still follow.
 
   // These changes cannot be rolled back.
   void CreateBuiltInZnodes();  // Does nothing if they already exist.

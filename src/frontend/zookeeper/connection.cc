@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/znode/acls.h"
@@ -112,6 +113,11 @@ bool Connection::HandleFourLetterWord(std::string_view input) {
 
 bool Connection::HandleFrame(std::string_view frame) {
   if (state_ == State::kWaiting || awaits_turn_ || IsOutputFull()) return false;
+  // Even a ping waits, because its reply would show the zxid of a command whose events have not all been sent.
+  if (service_.context_.feed.is_applying_long_command()) {
+    service_.WakeAfterLongCommand(id_);
+    return false;
+  }
   const std::uint64_t now_ns = service_.context_.clock.MonotonicNs();
   if (AwaitsSignOfLife(now_ns)) return false;
   last_activity_ns_ = now_ns;
@@ -349,7 +355,10 @@ std::size_t Connection::BeginReply(const Request& request) {
   // A reconnecting client authenticates before it restores its watches from the last zxid that it has seen. These
   // replies must therefore not advance that zxid.
   const bool omit_zxid = request.op == Op::kAuth || request.op == Op::kSasl;
-  traffic_.zxid = request.op == Op::kError ? -1 : service_.context_.feed.revision();
+  // Between two slices of a long command, some of its events may be unsent, so the zxid must not advance either.
+  const coord::ZnodeFeed& feed = service_.context_.feed;
+  if (!feed.is_applying_long_command() || SlicedTask::IsRunning()) traffic_.zxid = feed.revision();
+  if (request.op == Op::kError) traffic_.zxid = -1;
   out.Int(request.op == Op::kPing ? kPingXid : request.xid).Long(omit_zxid ? 0 : traffic_.zxid).Int(Code::kOk);
   return frame;
 }

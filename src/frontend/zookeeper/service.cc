@@ -81,7 +81,7 @@ void Service::CloseAll() {
 
 // ---- Notifications from the state machine
 
-void Service::OnEvent(const coord::ZnodeEvent& event) {
+std::size_t Service::OnEvent(const coord::ZnodeEvent& event) {
   using Type = coord::ZnodeEvent::Type;
   std::vector<ConnectionId> watchers;
   if (event.type != Type::kChildrenChanged || QUORATE_BUG(zk_recursive_watch_told_of_children))
@@ -94,6 +94,7 @@ void Service::OnEvent(const coord::ZnodeEvent& event) {
     if (const auto connection = FindConnection(id)) connection->OnEvent(event);
     EnforceMemoryLimits();
   }
+  return watchers.size();
 }
 
 void Service::OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) {
@@ -134,7 +135,26 @@ void Service::Tick() {
   timer_ = context_.executor.After(kServiceTickNs, [this] { Tick(); });
 }
 
+void Service::WakeAfterLongCommand(ConnectionId id) {
+  const bool is_first = waiting_for_command_.empty();
+  waiting_for_command_.insert(id);
+  if (!is_first) return;
+
+  context_.feed.AfterLongCommand(lifetime_.Guard([this] {
+    for (const ConnectionId waiting : std::exchange(waiting_for_command_, {})) {
+      const auto connection = FindConnection(waiting);
+      if (connection == nullptr) continue;
+      connection->ProcessPendingInput();
+      connection->Wake();
+    }
+  }));
+}
+
 void Service::MaintainWaitingReads() {
+  for (const ConnectionId id : waiting_for_command_) {
+    const auto connection = FindConnection(id);
+    if (connection != nullptr && connection->session()) connection->KeepAlive();
+  }
   for (const ConnectionId id : read_scheduler_.waiting()) {
     if (const auto connection = FindConnection(id)) connection->KeepAlive();
   }

@@ -60,13 +60,14 @@ class Service final : private coord::ZnodeListener {
   friend class Connection;
   using CountByAddress = std::map<std::string, std::uint64_t>;  // Has no entries with a count of zero.
 
-  void OnEvent(const coord::ZnodeEvent& event) override;
+  std::size_t OnEvent(const coord::ZnodeEvent& event) override;
   void OnExecuted(SessionId session, std::uint64_t sequence, const coord::CommandOutcome& outcome) override;
   void OnDetached(SessionId session) override;
   void OnSnapshotInstalled() override;
 
   void Tick();
   void MaintainWaitingReads();
+  void WakeAfterLongCommand(ConnectionId id);
   void UpdateMode();
   std::shared_ptr<Connection> FindConnection(ConnectionId id) const;
   void RemoveConnection(const Connection& connection);
@@ -97,6 +98,7 @@ class Service final : private coord::ZnodeListener {
   Watches watches_;
   std::uint64_t buffered_bytes_ = 0, inflight_write_bytes_ = 0;
   absl::btree_set<ConnectionId> waiting_to_write_;
+  absl::btree_set<ConnectionId> waiting_for_command_;
   PortStats traffic_;
   LifetimeGuard lifetime_;
 };

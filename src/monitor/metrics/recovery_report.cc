@@ -28,11 +28,12 @@ using StoredValues = std::vector<txn::StoredValue>;
 void ReadLedgerKeys(coord::Machine& machine, const txn::KeyRange& range, std::int64_t limit,
                     std::function<void(const StoredValues&)> done) {
   machine.ReadRange(coord::ServerIdentity(), {.key = range.first, .end = range.end, .limit = limit},
-                    [done = std::move(done)](const Result<coord::RangeResponse>& read) {
+                    [done = std::move(done)](const Result<coord::Answer>& read) {
                       if (!read.ok()) return;
+                      const auto& kvs = std::get<coord::RangeAnswer>(read->body).range.kvs;
                       StoredValues found;
-                      found.reserve(read->kvs.size());
-                      for (const auto& kv : read->kvs) {
+                      found.reserve(kvs.size());
+                      for (const auto& kv : kvs) {
                         found.push_back({kv.key.ToString(), kv.value.ToString(), kv.create_revision, kv.mod_revision});
                       }
                       done(found);

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <optional>
 #include <string>
+#include <vector>
 
 // NOLINTNEXTLINE(readability-identifier-naming): defined by jemalloc; null if jemalloc is not linked in
 extern "C" [[gnu::weak]] int mallctl(const char* name, void* old, std::size_t* old_size, void* fresh, std::size_t size);
@@ -42,10 +43,13 @@ std::uint64_t MemoryLimitBytes(const std::string& root) {
     const bool version2 = line.starts_with("0::");
     if (!version2 && line.find(":memory:") == std::string::npos) continue;
     const std::string mount = root + (version2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory");
-    const char* const file = version2 ? "/memory.max" : "/memory.limit_in_bytes";
+    // Above memory.high, the kernel slows the process down until it is of no use.
+    const auto files = version2 ? std::vector{"/memory.max", "/memory.high"} : std::vector{"/memory.limit_in_bytes"};
     for (std::string group = mount + line.substr(std::min(line.find('/'), line.size())); group.size() >= mount.size();
          group.resize(group.rfind('/'))) {
-      if (std::uint64_t limit = 0; std::ifstream(group + file) >> limit) lowest = std::min(lowest, limit);
+      for (const char* file : files) {
+        if (std::uint64_t limit = 0; std::ifstream(group + file) >> limit) lowest = std::min(lowest, limit);
+      }
     }
   }
   return lowest;

@@ -29,6 +29,8 @@ TEST_F(MemoryLimitTest, LowestLimitInTheCgroupV2HierarchyApplies) {
   Write("/sys/fs/cgroup/a/memory.max", "200000000");
   Write("/sys/fs/cgroup/memory.max", "300000000");
   EXPECT_EQ(MemoryLimitBytes(root_), 200'000'000U);
+  Write("/sys/fs/cgroup/a/b/memory.high", "100000000");
+  EXPECT_EQ(MemoryLimitBytes(root_), 100'000'000U);
 }
 
 // In a container, the path names the host's cgroup, but that cgroup is mounted at the root.

@@ -16,7 +16,8 @@ spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode:
                                                const host::HostOptions& system_options,
                                                host::OpenEtcdFile open_etcd_file) {
   spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
-  options.machine.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
+  options.machine.working_memory = system_options.working_memory;
+  options.machine.reads.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
   options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = deps.config.memory_bytes / kSpacesBacklogShare;
   options.system_cache_bytes = deps.config.memory_bytes;

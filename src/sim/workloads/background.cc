@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "coord/read_results.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim {
@@ -201,10 +202,12 @@ void Background::ReadTxn(Member& member) {
     for (std::uint64_t i = random_.Below(3); i > 0; --i) branch->push_back(DrawRange());
   }
   cluster_.scheduler().After(0, member.process(), [this, &member, txn] {
-    member.machine().ReadTxn(coord::Identity(), txn, [this, &member, txn](const Result<coord::TxnResponse>& read) {
-      if (!read.ok() && read.status().code() == StatusCode::kUnavailable) return;  // the disk failed
-      cluster_.monitor().OnReadTxn(member.id(), txn, read, member.machine().revision());
-    });
+    member.machine().ReadTxn(coord::Identity(), txn,
+                             coord::OnTxnResponse([this, &member, txn](const Result<coord::TxnResponse>& read) {
+                               if (!read.ok() && read.status().code() == StatusCode::kUnavailable)
+                                 return;  // the disk failed
+                               cluster_.monitor().OnReadTxn(member.id(), txn, read, member.machine().revision());
+                             }));
   });
 }
 
@@ -240,11 +243,12 @@ void Background::ReadRange(Member& asked) {
   }
   cluster_.scheduler().After(0, member->process(), [this, member, range] {
     member->machine().ReadRange(
-        coord::Identity(), range, [this, member, range](const Result<coord::RangeResponse>& found) {
+        coord::Identity(), range,
+        coord::OnRangeResponse([this, member, range](const Result<coord::RangeResponse>& found) {
           if (!found.ok() && found.status().code() == StatusCode::kUnavailable) return;  // the disk failed
           const coord::Machine& now = member->machine();
           cluster_.monitor().OnRead(member->id(), range, found, now.revision(), now.compact_revision());
-        });
+        }));
   });
 }
 

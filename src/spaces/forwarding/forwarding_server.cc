@@ -211,7 +211,7 @@ void ForwardingServer::Read(const Call& call, WireCodec& in) {
   if (auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && !in.in()->AtEnd()) {
     std::uint64_t pin_id = kNoId;
     if (!in.Get(&pin_id)) return;
-    range->pin_owner = subscribers_.at(call.node).PinOwner(pin_id);
+    range->cursor = subscribers_.at(call.node).PinOwner(pin_id);
   }
 
   CatchUp(call, barrier, IfServing(call, [this, call, if_small, query = std::move(query)]() mutable {

@@ -29,11 +29,11 @@ void RemoteSubscriber::Cancel(std::uint64_t id) {
   pin_owners_.erase(id);
 }
 
-std::shared_ptr<const void> RemoteSubscriber::PinOwner(std::uint64_t id) {
+std::shared_ptr<coord::RangeCursor> RemoteSubscriber::PinOwner(std::uint64_t id) {
   if (const auto found = pin_owners_.find(id); found != pin_owners_.end()) return found->second;
 
   if (pin_owners_.size() == store::RevisionPins::kPinsMax) pin_owners_.erase(pin_owners_.begin());
-  return pin_owners_.emplace(id, std::make_shared<bool>()).first->second;
+  return pin_owners_.emplace(id, std::make_shared<coord::RangeCursor>()).first->second;
 }
 
 // ---- watches

@@ -56,7 +56,7 @@ class RemoteSubscriber {
                        std::function<void(Result<coord::Answer>)> done);
 
   // Returns the owner of the pin with this id (store/revision_pins.h). It lives until the node cancels the id.
-  std::shared_ptr<const void> PinOwner(std::uint64_t id);
+  std::shared_ptr<coord::RangeCursor> PinOwner(std::uint64_t id);
 
   void Cancel(std::uint64_t id);
   std::size_t held_count() const { return streams_.size() + waits_.size() + pin_owners_.size(); }
@@ -81,7 +81,7 @@ class RemoteSubscriber {
   const NodeId node_;
   std::map<std::uint64_t, WatchStream> streams_;
   std::map<std::uint64_t, coord::CancelAwaitTicket> waits_;
-  std::map<std::uint64_t, std::shared_ptr<const void>> pin_owners_;
+  std::map<std::uint64_t, std::shared_ptr<coord::RangeCursor>> pin_owners_;
   bool was_congested_ = false;
   LifetimeGuard lifetime_;
 };

@@ -172,8 +172,8 @@ void SpaceBackend::Read(const coord::RequestContext& context, coord::Query&& que
   }
 
   ForwardedCalls::Call call = MakeReadCall(context, query, std::move(done));
-  if (const auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && range->pin_owner != nullptr)
-    call.body += Encode(PinIdOf(range->pin_owner));
+  if (const auto* range = std::get_if<coord::RangeQuery>(&query); range != nullptr && range->cursor != nullptr)
+    call.body += Encode(PinIdOf(range->cursor));
   calls_.Add(std::move(call));
 }
 

@@ -88,7 +88,10 @@ void CapacityMonitor::PublishMemoryLeft() {
   constexpr std::uint64_t kMarginShare = 32;
   const std::uint64_t limit = memory_.limit_bytes;
   const std::uint64_t taken = std::min(limit, memory_.resident_bytes + limit / kMarginShare);
-  if (options_.guards_memory) *context_.options.host.memory_left_bytes = limit - taken;
+  if (!options_.guards_memory) return;
+
+  *context_.options.host.memory_left_bytes = limit - taken;
+  context_.options.host.working_memory->SetFreeBytes(limit - taken);
 }
 
 // The caches shrink within a second, and grow slowly.

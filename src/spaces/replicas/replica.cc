@@ -231,8 +231,7 @@ std::uint64_t RequestCountFromStatus(const replica::GroupStatus& status) {
 }  // namespace
 
 std::uint64_t ResidentBytesOf(const coord::Machine& machine) {
-  const coord::Contents contents = machine.contents();
-  return machine.stats().keyspace.index_bytes + contents.znode_bytes + contents.consul_bytes;
+  return machine.memory().state_bytes();
 }
 
 std::uint64_t RequestCount(host::GroupHost& host) {

@@ -98,13 +98,15 @@ void AuthService::ShowPassword(const Login& login) {
 
     const auto& known = std::get<coord::PasswordInfo>(read->body);
     if (known.user && known.user->no_password) return login.Fail(UserWithoutPassword());
-    passwords_.Check(login.password, known.user ? known.user->password_hash : std::string(),
-                     [this, login, revision = known.auth_revision](const Result<bool>& right) {
-                       if (!login.reply.live()) return;
-                       if (!right.ok()) return login.Fail(right.status());
-                       if (!*right) return login.Fail(coord::errors::AuthFailed());
-                       GiveToken(login, revision);
-                     });
+    passwords_.Check(
+        login.password, known.user ? known.user->password_hash : std::string(),
+        [this, login, revision = known.auth_revision](const Result<bool>& right) {
+          if (!login.reply.live()) return;
+          if (!right.ok()) return login.Fail(right.status());
+          if (!*right) return login.Fail(coord::errors::AuthFailed());
+          GiveToken(login, revision);
+        },
+        login.reply.OpenToken());
   };
   WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, login.reply, [this, login, check] {
     if (login.reply.live()) wiring_.backend.Read(login.reply.context(), coord::PasswordQuery{login.name}, check);

@@ -68,10 +68,17 @@ class Reply {
     if (live() && bytes != 0) state_->call->Reserve(bytes);
   }
 
+  // Returns a token that expires when the call is over, which another thread may check. REQUIRES live()
+  std::weak_ptr<const void> OpenToken() const {
+    if (state_->open_token == nullptr) state_->open_token = std::make_shared<bool>();
+    return state_->open_token;
+  }
+
   // From the handler only: the call is over.
   void Abandon() const {
     state_->call = nullptr;
     state_->on_writable = nullptr;
+    state_->open_token = nullptr;
   }
   void OnWritable() const {
     if (state_->on_writable) std::exchange(state_->on_writable, nullptr)();
@@ -83,6 +90,7 @@ class Reply {
     std::shared_ptr<CallAuth> who;  // null: nobody
     std::uint64_t max_staleness_ns = 0;
     std::function<void()> on_writable = nullptr;
+    std::shared_ptr<const void> open_token = nullptr;
   };
   std::shared_ptr<State> state_;
 };

@@ -119,9 +119,11 @@ void Passwords::Hash(std::string password, std::function<void(Result<std::string
                    std::move(done));
 }
 
-void Passwords::Check(std::string password, std::string hash, std::function<void(Result<bool>)> done) {
+void Passwords::Check(std::string password, std::string hash, std::function<void(Result<bool>)> done,
+                      std::optional<std::weak_ptr<const void>> caller) {
   Run<bool>(
-      [password = std::move(password), hash = std::move(hash), cost = cost_] {
+      [password = std::move(password), hash = std::move(hash), cost = cost_, caller = std::move(caller)] {
+        if (caller && caller->expired()) return false;
         if (!hash.empty()) return PasswordIs(password, hash);
         HashPassword(password, cost, std::string(kSaltBytes, 's'));
         return false;

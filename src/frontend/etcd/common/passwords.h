@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/result.h"
@@ -39,7 +40,9 @@ class Passwords {
 
   void Hash(std::string password, std::function<void(Result<std::string>)> done);
   // `hash` empty: of a user who is not there. It takes as long.
-  void Check(std::string password, std::string hash, std::function<void(Result<bool>)> done);
+  // If `caller` has expired when the job's turn comes, the password counts as wrong without a comparison.
+  void Check(std::string password, std::string hash, std::function<void(Result<bool>)> done,
+             std::optional<std::weak_ptr<const void>> caller = std::nullopt);
 
  private:
   class Worker;

@@ -19,7 +19,7 @@ struct LongRanges::Task {
   Reply reply;
   coord::RangeRequest request;
   bool serializable = false;  // of one that is read whole
-  std::shared_ptr<const void> pin_owner = std::make_shared<bool>();
+  std::shared_ptr<coord::RangeCursor> cursor = std::make_shared<coord::RangeCursor>();
   std::optional<RangeReader> reader = {};
   std::vector<std::string> pieces = {};  // The encoded keys, unless the response is streamed.
   bool is_streamed = false;
@@ -44,7 +44,7 @@ void LongRanges::Begin(const TaskPtr& task) {
   }
   ++begun_;
   if (!RangeReader::Takes(task->request)) return steps_.Add([this, task] { ReadWhole(task); });
-  task->reader.emplace(wiring_.backend, task->request, task->pin_owner);
+  task->reader.emplace(wiring_.backend, task->request, task->cursor);
   ReadPart(task);
 }
 
@@ -138,7 +138,7 @@ void LongRanges::Respond(const TaskPtr& task) {
   task->request.limit = task->keys;
   if (task->request.revision <= 0) task->request.revision = revision;
   steps_.Add([this, task] {  // The first reader is still on the stack.
-    task->reader.emplace(wiring_.backend, task->request, task->pin_owner);
+    task->reader.emplace(wiring_.backend, task->request, task->cursor);
     StreamWhenWritable(task);
   });
 }

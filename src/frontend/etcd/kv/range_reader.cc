@@ -18,15 +18,15 @@ bool RangeReader::Takes(const RangeRequest& request) {
   return request.target == RangeRequest::SortTarget::kKey && request.order != RangeRequest::SortOrder::kDescend;
 }
 
-RangeReader::RangeReader(coord::Backend& backend, RangeRequest request, std::shared_ptr<const void> pin_owner)
+RangeReader::RangeReader(coord::Backend& backend, RangeRequest request, std::shared_ptr<coord::RangeCursor> cursor)
     : backend_(backend),
       rest_(std::move(request)),
-      pin_owner_(std::move(pin_owner)),
+      cursor_(std::move(cursor)),
       limit_(std::max<std::int64_t>(0, rest_.limit)) {}
 
 void RangeReader::Next(const coord::RequestContext& context, const coord::PageLimits& limits,
                        std::function<void(Result<Part>)> done) {
-  coord::RangeQuery query{rest_, limits, false, passes_held_keys_, pin_owner_};
+  coord::RangeQuery query{rest_, limits, false, passes_held_keys_, cursor_};
   query.range.count_only = rest_.count_only || more_;
   // Once the limit is reached, one more key shows whether the range goes on.
   if (limit_ > 0) query.range.limit = std::max<std::int64_t>(1, limit_ - taken_);

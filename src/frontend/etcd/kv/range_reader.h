@@ -30,7 +30,8 @@ class RangeReader {
   static bool Takes(const coord::RangeRequest& request);
 
   // REQUIRES Takes(request)
-  RangeReader(coord::Backend& backend, coord::RangeRequest request, std::shared_ptr<const void> pin_owner = nullptr);
+  RangeReader(coord::Backend& backend, coord::RangeRequest request,
+              std::shared_ptr<coord::RangeCursor> cursor = nullptr);
   // For a linearizable read that has not yet waited for transactions across spaces.
   void WaitForHeldKeys() { passes_held_keys_ = false; }
 
@@ -50,7 +51,7 @@ class RangeReader {
   bool passes_held_keys_ = true;
   coord::Backend& backend_;
   coord::RangeRequest rest_;
-  const std::shared_ptr<const void> pin_owner_;
+  const std::shared_ptr<coord::RangeCursor> cursor_;
   bool more_ = false;
   const std::int64_t limit_;  // 0 = none
   std::int64_t taken_ = 0;

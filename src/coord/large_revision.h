@@ -1,0 +1,87 @@
+// LargeRevision collects the events of one large revision for some watches, in bounded steps.
+//
+// A watch must get all events of a revision at once. One deletion can have a million events, or hundreds of megabytes
+// of previous values. LargeRevision reads such a revision in parts, and reserves the memory for each event before it
+// loads the previous value. If the memory runs short, it defers half of the watches, which start again later. If a
+// single watch does not fit, it refuses that watch, which then has got nothing of the revision.
+//
+// Runs on the space's strand.
+
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "base/lifetime_guard.h"
+#include "base/limits/working_memory.h"
+#include "coord/watch.h"
+#include "coord/watch_index.h"
+#include "store/timeline.h"
+
+namespace quorate::coord {
+
+class LargeRevision {
+ public:
+  // A watch that LargeRevision has given back.
+  struct Released {
+    enum class Reason : std::uint8_t { kComplete, kDeferred, kTooLarge };
+
+    Watch* watch = nullptr;
+    Reason reason = Reason::kComplete;
+    std::vector<WatchEvent> events = {};  // Only with kComplete. There may be none.
+  };
+
+  // `wake` is called from the executor when a load has ended.
+  LargeRevision(store::Timeline& timeline, Revision revision, const WatchLimits& limits,
+                std::shared_ptr<MemoryAccount> account, std::function<void()> wake);
+
+  void Add(Watch* watch);  // REQUIRES that Step has not been called.
+  void Remove(Watch* watch);
+
+  // Does a bounded amount of work, and returns a watch if one is to be released. REQUIRES !empty() && !is_loading().
+  std::optional<Released> Step();
+
+  Revision revision() const { return part_.revision; }
+  std::size_t size() const { return collected_.size(); }
+  bool empty() const { return collected_.empty(); }
+  bool is_loading() const { return is_loading_; }
+
+ private:
+  struct Collected {
+    Watch* watch = nullptr;
+    std::vector<WatchEvent> events = {};
+    std::uint64_t bytes = 0;  // Also of the events that are planned.
+  };
+
+  void LoadNextPart();
+  void Wake() const;
+  void PlanEvents();
+  bool LoadPreviousValues();
+  void CollectPlannedEvents();
+  Released Release(Watch* watch, Released::Reason reason);
+  bool IsWantedWithPrevious(const store::Event& event) const;
+  store::Keyspace& keys() const { return timeline_.keyspace(store::Model::kEtcd); }
+
+  store::Timeline& timeline_;
+  const WatchLimits limits_;
+  const std::function<void()> wake_;
+  MemoryReservation memory_;
+
+  WatchIndex index_;
+  absl::btree_map<WatchHandle, Collected> collected_;
+  std::uint64_t bytes_ = 0;             // The sum over collected_.
+  std::size_t watches_max_ = SIZE_MAX;  // The watches beyond this number are being deferred.
+
+  store::RevisionPart part_;
+  std::size_t next_event_ = 0;   // The events of part_ before this one are collected.
+  std::size_t planned_end_ = 0;  // Those before this one are counted in bytes_.
+  std::shared_ptr<store::ReadSet> previous_ = std::make_shared<store::ReadSet>();
+  bool is_loading_ = false;
+  LifetimeGuard lifetime_;
+};
+
+}  // namespace quorate::coord
