@@ -350,7 +350,7 @@ void GroupMachine::StartBulkChange(const Command& command) {
   });
 }
 
-std::function<void(Status)> GroupMachine::WhenLoaded(std::function<void()> ready) {
+auto GroupMachine::WhenLoaded(std::function<void()> ready) -> std::function<void(Status)> {
   return [this, ready = std::move(ready), alive = std::weak_ptr<const bool>(alive_)](const Status& status) {
     if (alive.expired()) return;
     if (status.ok()) return ready();

@@ -104,7 +104,6 @@ bool ApplyQueue::AdvanceFirst() {
   } else if (first_task_->RunSlice()) {
     first_task_.reset();
   } else {
-    QUORATE_PROBE(replica_entry_takes_several_slices);
     wake_();
   }
   return !first_task_ && machine_.applied() == queue_.front().index;

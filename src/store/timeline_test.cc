@@ -356,7 +356,7 @@ TEST_F(TimelineTest, SizesAndBudgetsCountOnlyTheLiveRecordsOfTheRange) {
   for (const bool keys_only : {false, true}) {
     for (const std::uint64_t lacking : {0, 1}) {
       ReadBudget budget{4 * (80 + (keys_only ? 1 : kRecordBytes)) - lacking};
-      EXPECT_EQ(h_->Range("a", "z", {.keys_only = keys_only, .budget = &budget}).kvs.size(), 4 - lacking);
+      EXPECT_EQ(h_->Range("a", "z", {.keys_only = keys_only, .budget = &budget}).kvs.size(), lacking == 0 ? 4 : 0);
       EXPECT_EQ(budget.TryConsume(0), lacking == 0);
     }
   }

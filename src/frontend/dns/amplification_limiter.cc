@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/stable_hash.h"
+#include "base/hash/stable_hash.h"
 #include "base/time_units.h"
 
 namespace quorate::frontend::dns {

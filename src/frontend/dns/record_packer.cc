@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/stable_hash.h"
+#include "base/hash/stable_hash.h"
 
 namespace quorate::frontend::dns {
 

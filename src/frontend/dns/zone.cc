@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "base/stable_hash.h"
+#include "base/hash/stable_hash.h"
 #include "frontend/dns/names.h"
 #include "net/http/header_fields.h"
 

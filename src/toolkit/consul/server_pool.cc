@@ -6,7 +6,7 @@
 #include <thread>
 #include <utility>
 
-#include "base/stable_hash.h"
+#include "base/hash/stable_hash.h"
 #include "base/time_units.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/input.h"

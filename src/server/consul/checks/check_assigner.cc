@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/stable_hash.h"
+#include "base/hash/stable_hash.h"
 #include "coord/consul/store.h"
 #include "server/consul/checks/network_policy.h"
 #include "server/consul/checks/target.h"
