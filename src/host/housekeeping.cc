@@ -87,8 +87,11 @@ void Housekeeping::ObserveMembers() {
 // disks may hang. A refusal by another member is not seen here, because its clients can renew elsewhere.
 StallClock::Stall Housekeeping::SampleStall(std::uint64_t now_ns) {
   const replica::Group& group = backend_.group();
-  commit_stall_.Sample(now_ns, group.IsWaitingToCommit(), group.decided().value);
-  if (commit_stall_.stalled_ns() > kCommitLatencyMaxNs) return StallClock::Stall::kNoCommit;
+  // ZooKeeper's sessions may be short, and are promised their whole timeout. So for them every wait counts.
+  const bool has_sessions = grace_ != nullptr;
+  const bool waits = group.IsWaitingToCommit() || (has_sessions && group.status().proposals_pending > 0);
+  commit_stall_.Sample(now_ns, waits, group.decided().value);
+  if (commit_stall_.stalled_ns() > (has_sessions ? 0 : kCommitLatencyMaxNs)) return StallClock::Stall::kNoCommit;
 
   // During a long command, renewals commit but are not answered. During its flush, they are not even proposed.
   const coord::Machine& machine = backend_.machine();
