@@ -121,6 +121,7 @@ bench: build packages-newest-peers packages-failures
 	@bench/cores.py
 	@bench/floods.py floods
 	@bench/bulk.py
+	@bench/turns.py
 	@bench/undo.py
 	@bench/failures.py --write
 	@bench/summary.py

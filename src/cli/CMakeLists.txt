@@ -29,6 +29,7 @@ endif()
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   # Release builds use jemalloc (docs/dev/design/004-cost-of-a-request.md). Sanitizers have their own allocators.
   target_link_libraries(quorate PRIVATE lib::jemalloc)
+  target_link_options(quorate PRIVATE LINKER:--export-dynamic-symbol=mallctl)  # For profilers, such as tests/harness/work_meter.c.
   # The linker keeps the first definition of an inline function. List the optimized objects first, so that it does not keep a cold one.
   foreach(library base env consensus wal replica store store_rocksdb coord host spaces net worker proto frontend zookeeper consul dns txn
                   ledger_proto journal backup monitor sql server client client_library load)

@@ -7,7 +7,6 @@
 
 #include "coord/kv/kv_executor.h"
 #include "coord/machine_test_util.h"
-#include "coord/read_results.h"
 
 namespace quorate::coord {
 namespace {

@@ -24,11 +24,20 @@ enum class AuthRule : std::uint8_t {
 template <class Body>
 inline constexpr std::tuple<> kFields{};
 
+// How the proposer refuses a command for which the group lacks quota, memory or disk space (host/growth_guard.h).
+enum class RefusalStyle : std::uint8_t {
+  kReply,           // It answers with the error, and proposes nothing.
+  kInSessionOrder,  // It logs the refusal in the command's place, because the session's later commands wait for that.
+  kUnlessRetry,     // It still proposes the repetition of a transaction, so that the client can learn the outcome.
+};
+
 struct KindRules {
   std::uint8_t number = 0;  // Identifies the kind on disk. Never reuse a number.
   AuthRule auth_rule = AuthRule::kAdmin;
   std::uint32_t level = 1;                // The lowest feature level that admits the command.
   bool blocked_by_corrupt_alarm = false;  // Refused while a CORRUPT alarm is active.
+  bool opens_session = false;  // Clients may need a session to delete, so a full space gets a limited number more.
+  RefusalStyle refusal = RefusalStyle::kReply;
 };
 
 template <class BodyType, class ResponseType, KindRules kRow>

@@ -4,14 +4,17 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
+#include "base/time_units.h"
 #include "coord/kv/previous_value.h"
 
 namespace quorate::coord {
 namespace {
 
 constexpr std::uint64_t kCollectedEventBytes = sizeof(WatchEvent) + 96;  // With its record and its encoding.
-constexpr std::size_t kManyCollectedEvents = 32'768;                     // A larger vector takes too long to grow.
+constexpr std::uint64_t kMemoryWaitOfWatchNs = 100 * kMillisecond;
+constexpr int kMemoryWaitsOfWatchMax = 50;
+constexpr std::size_t kManyCollectedEvents = 32'768;  // A larger vector takes too long to grow.
 
 }  // namespace
 
@@ -59,7 +62,13 @@ std::optional<LargeRevision::Released> LargeRevision::Step() {
 
   if (planned_end_ == next_event_) PlanEvents();
   const bool fits = (size() == 1 || bytes_ <= limits_.collected_bytes) && memory_.TryResize(bytes_);
-  if (!fits && size() == 1) return Release(last_watch, Released::Reason::kTooLarge);
+  if (!fits && size() == 1) {
+    if (memory_.is_alone_in_account() || ++memory_waits_ > kMemoryWaitsOfWatchMax) {
+      return Release(last_watch, Released::Reason::kTooLarge);
+    }
+    WaitForMemory();
+    return std::nullopt;
+  }
 
   if (!fits) {
     watches_max_ = size() / 2;
@@ -67,6 +76,15 @@ std::optional<LargeRevision::Released> LargeRevision::Step() {
     CollectPlannedEvents();
   }
   return std::nullopt;
+}
+
+// Other requests of the space hold some of its memory, and will probably end soon.
+void LargeRevision::WaitForMemory() {
+  is_loading_ = true;
+  timeline_.executor().After(kMemoryWaitOfWatchNs, lifetime_.Guard([this] {
+    is_loading_ = false;
+    Wake();
+  }));
 }
 
 // After a failure, the next Step tries again.

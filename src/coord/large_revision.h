@@ -58,6 +58,7 @@ class LargeRevision {
   };
 
   void LoadNextPart();
+  void WaitForMemory();
   void Wake() const;
   void PlanEvents();
   bool LoadPreviousValues();
@@ -80,7 +81,8 @@ class LargeRevision {
   std::size_t next_event_ = 0;   // The events of part_ before this one are collected.
   std::size_t planned_end_ = 0;  // Those before this one are counted in bytes_.
   std::shared_ptr<store::ReadSet> previous_ = std::make_shared<store::ReadSet>();
-  bool is_loading_ = false;
+  bool is_loading_ = false;  // Also while it waits for memory.
+  int memory_waits_ = 0;
   LifetimeGuard lifetime_;
 };
 

@@ -8,7 +8,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/consul/bulk_change.h"
 #include "coord/consul/change_feed.h"
@@ -22,6 +22,7 @@
 #include "coord/session/expiry.h"
 #include "coord/snapshot.h"
 #include "coord/state.h"
+#include "coord/tree_reads.h"
 #include "coord/txn/participant.h"
 #include "coord/watch_hub.h"
 #include "coord/znode/periodic_tasks.h"
@@ -67,10 +68,11 @@ class GroupMachine final : public Machine {
         engine_(engine),
         state_(std::move(state)),
         key_reader_(*state_, options_.reads, memory_account_),
+        tree_reads_(*state_, options_.reads.slice_work),
         watches_(*state_->timeline, options_.watches, memory_account_),
         locks_(*state_),
         znodes_(*state_),
-        consul_(*state_),
+        consul_(*state_, tree_reads_),
         znode_chores_(options_.reap_znodes_every_ns),
         applied_(engine.flushed()) {}
 
@@ -167,6 +169,7 @@ class GroupMachine final : public Machine {
     changes_.Enable(change_observer_->scope());
     change_observer_->OnStateLoaded(applied_, revision());
   }
+  TreeReads& tree_reads() override { return tree_reads_; }
   WatchHub& watches() override { return watches_; }
   LockReader& locks() override { return locks_; }
   ZnodeFeed& znodes() override { return znodes_; }
@@ -237,6 +240,7 @@ class GroupMachine final : public Machine {
   std::unique_ptr<State> state_;
   const std::shared_ptr<MemoryAccount> memory_account_ = std::make_shared<MemoryAccount>(options_.working_memory);
   KeyReader key_reader_;
+  TreeReads tree_reads_;
   AppliedWatchHub watches_;
   LockReader locks_;
   ZnodeFeed znodes_;
@@ -279,6 +283,7 @@ std::optional<std::uint64_t> GroupMachine::SliceWorkFor(const consensus::Entry& 
 // here while too much waits for the disk: that bounds the memory of followers, whom nobody asks before proposing.
 bool GroupMachine::Prepare(const consensus::Entry& entry, const std::function<void()>& ready) {
   CHECK(entry.index == applied_.Next()) << "entry " << entry.index.value << " is prepared after " << applied_.value;
+  if (tree_reads_.HoldsApply(ready)) return false;
   const std::uint64_t bound = state_->buffer->options().backlog_bytes;
   if (backlog_bytes() > bound + bound / 4) {
     state_->buffer->WhenBelow(bound, ready);
@@ -652,6 +657,7 @@ void GroupMachine::Replace(std::unique_ptr<State> state, LogIndex last) {
   CHECK(engine_.flushed() == last) << "the snapshot covers " << last.value << ", installed was "
                                    << engine_.flushed().value;
   key_reader_.Rebase(*state);
+  tree_reads_.Rebase(*state);
   watches_.Rebase(*state->timeline);
   locks_.Rebase(*state);
   znodes_.Rebase(*state);

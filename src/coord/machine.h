@@ -52,6 +52,7 @@ class ChangeFeed;
 
 class ChangeObserver;
 class SpaceTable;
+class TreeReads;
 
 struct MachineOptions {
   GroupId group{1};                                // commands for another one are refused
@@ -63,7 +64,7 @@ struct MachineOptions {
   // index has no bound of its own: the cache gives way to it, down to an eighth.
   std::uint64_t memory_bytes = 0;
   ReadLimits reads;                                                                   // Outside the log.
-  std::uint64_t command_slice_work = kSliceWork;                                      // See base/sliced_task.h.
+  std::uint64_t command_slice_work = kSliceWork;                                      // See base/limits/sliced_task.h.
   std::shared_ptr<WorkingMemory> working_memory = std::make_shared<WorkingMemory>();  // All spaces of a node share it.
   bool limits_command_reads = true;  // Applies kReadBytesMax. Only the replay of an etcd log may turn it off.
   WatchLimits watches;
@@ -187,6 +188,7 @@ class Machine : public replica::StateMachine {
   virtual void VisitSizes(store::Model model, std::string_view first, const store::SizeVisitor& visit) const = 0;
   virtual std::vector<store::KeyVersion> VersionsOf(std::string_view key, std::size_t limit) const = 0;
   virtual void SetChangeObserver(std::shared_ptr<ChangeObserver> observer) = 0;
+  virtual TreeReads& tree_reads() = 0;
   virtual WatchHub& watches() = 0;
   virtual LockReader& locks() = 0;  // pumped when the watches are
   virtual ZnodeFeed& znodes() = 0;

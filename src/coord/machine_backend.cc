@@ -7,6 +7,7 @@
 #include "base/lifetime_guard.h"
 #include "coord/errors.h"
 #include "coord/kv/txn_cost.h"
+#include "coord/tree_reads.h"
 #include "coord/txn/participant.h"
 #include "store/sweeper.h"
 
@@ -251,9 +252,10 @@ void MachineBackend::ReadNow(const Credential& credential, Query&& query, ReadCa
   identity.ok() ? run(*identity) : done(identity.status());
 }
 
-WorkTimes MachineBackend::ReadTimesSince(std::uint64_t start_ns) const {
+WorkTimes MachineBackend::ReadTimesSince(std::uint64_t start_ns, std::uint64_t sliced_work_ns) const {
   const std::uint64_t elapsed_ns = NowNs() - start_ns;
-  return is_starting_read_ ? WorkTimes{.apply_ns = elapsed_ns} : WorkTimes{.disk_ns = elapsed_ns};
+  const std::uint64_t work_ns = is_starting_read_ ? elapsed_ns : std::min(sliced_work_ns, elapsed_ns);
+  return {.apply_ns = work_ns, .disk_ns = elapsed_ns - work_ns};
 }
 
 template <class Response>
@@ -313,7 +315,7 @@ void MachineBackend::RunQuery(const Identity& identity, RangeQuery&& query, Read
   auto on_read = [this, start_ns, next_key = std::move(next_key), done = std::move(done)](Result<Answer> read) mutable {
     if (read.ok()) {
       std::get<RangeAnswer>(read->body).next_key = std::move(next_key);
-      read->times = ReadTimesSince(start_ns);
+      read->times = ReadTimesSince(start_ns, read->times.apply_ns);
     }
     done(std::move(read));
   };
@@ -326,7 +328,7 @@ void MachineBackend::RunQuery(const Identity& identity, TxnQuery&& query, ReadCa
   if (!refusal.ok()) return done(refusal);
   machine().ReadTxn(identity, std::move(query.txn),
                     [this, start_ns = NowNs(), done = std::move(done)](Result<Answer> read) {
-                      if (read.ok()) read->times = ReadTimesSince(start_ns);
+                      if (read.ok()) read->times = ReadTimesSince(start_ns, read->times.apply_ns);
                       done(std::move(read));
                     });
 }
@@ -354,10 +356,24 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const
   return AnswerBody(machine().ReadBytes(body));
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const LeaseQuery& query) {
-  const Access& access = machine().access();
-  RETURN_IF_ERROR(query.with_keys ? access.CheckLeaseKeys(identity, query.id) : access.CheckUser(identity));
-  return AnswerBody(machine().Lease(query.id, query.with_keys));
+void MachineBackend::RunQuery(const Identity& identity, LeaseQuery&& query, ReadCallback&& done) {
+  const auto answer = std::make_shared<Result<Answer>>(Answer());
+  auto read = [&machine = machine(), identity, query, answer] {
+    const Access& access = machine.access();
+    const Status allowed = query.with_keys ? access.CheckLeaseKeys(identity, query.id) : access.CheckUser(identity);
+    *answer =
+        allowed.ok() ? Result<Answer>(Answer{machine.revision(), machine.Lease(query.id, query.with_keys)}) : allowed;
+  };
+  auto send = [answer, done = std::move(done)](const Status& status) {
+    done(status.ok() ? std::move(*answer) : Result<Answer>(status));
+  };
+
+  if (query.with_keys) {
+    machine().tree_reads().Run(std::move(read), std::move(send));
+  } else {
+    read();
+    send(Status::Ok());
+  }
 }
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const LeasesQuery&) {
@@ -458,6 +474,14 @@ WatchHandle MachineBackend::Watch(const RequestContext& context, WatchRequest re
       return 0;
     }
   }
+  // The server itself only restarts a watch that a client already has.
+  const auto* known = std::get_if<Identity>(&context.who);
+  const bool is_restart = known != nullptr && known->auth_revision == ServerIdentity().auth_revision;
+  if (!is_restart && !machine().watches().ReserveMemoryFor(request)) {
+    created(errors::TooManyRequests());
+    return 0;
+  }
+
   const Revision revision = machine().revision();
   const bool needs_history = request.start_revision > 0 && request.start_revision <= revision;
   const WatchHandle watch = machine().watches().Add(std::move(request), sink);

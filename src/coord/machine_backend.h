@@ -64,7 +64,6 @@ class MachineBackend : public Backend {
   // `caught_up`: a read barrier has passed since the request arrived, so a refusal is not due to lag.
   void ProposeWithRetry(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
 
-  Result<AnswerBody> EvaluateQuery(const Identity& identity, const LeaseQuery& query);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const LeasesQuery&);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const MembersQuery&);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const StatusQuery&);
@@ -86,12 +85,13 @@ class MachineBackend : public Backend {
   void RunQuery(const Identity& identity, RangeQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, HashQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, LeaseQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, TokenQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, LocksQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done);
   template <class QueryType>
   void RunQuery(const Identity& identity, QueryType&& query, ReadCallback&& done);
-  WorkTimes ReadTimesSince(std::uint64_t start_ns) const;
+  WorkTimes ReadTimesSince(std::uint64_t start_ns, std::uint64_t sliced_work_ns = 0) const;
   // Wraps `done` in a callback that adds the current revision to a response.
   template <class Response>
   std::function<void(Result<Response>)> WithRevision(ReadCallback&& done);

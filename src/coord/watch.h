@@ -75,6 +75,8 @@ class WatchHub {
   virtual ~WatchHub() = default;
   // `sink` outlives the watch. A start below the compact revision is told by OnCompacted, from Pump.
   virtual WatchHandle Add(WatchRequest request, WatchSink* sink) = 0;
+  // Returns false if the watches of this space may take no more memory. Add does not ask.
+  virtual bool ReserveMemoryFor(const WatchRequest& request) = 0;
   virtual void Cancel(WatchHandle watch) = 0;  // unknown ones are ignored
   // Whether the watch has delivered everything up to the store's current revision (for progress replies). A watch that
   // starts in the future counts as not synced.

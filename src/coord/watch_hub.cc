@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <ranges>
+#include <set>
 
 #include "base/bug.h"
 #include "base/check.h"
@@ -12,9 +13,9 @@
 namespace quorate::coord {
 namespace {
 
-std::uint64_t MemoryBytesOf(const Watch& watch) {
+std::uint64_t WatchBytes(std::string_view key, std::string_view end) {
   constexpr std::uint64_t kBookkeepingBytes = 200;  // In the hub, on the client's stream, and between the two threads.
-  return sizeof watch + kBookkeepingBytes + 2 * (watch.key().size() + watch.end().size());
+  return sizeof(Watch) + kBookkeepingBytes + 2 * (key.size() + end.size());
 }
 
 // Ends the chunk with the revision at which the previous values of its events reach `max_bytes`. A chunk of deletions
@@ -98,9 +99,13 @@ WatchHandle AppliedWatchHub::Add(WatchRequest request, WatchSink* sink) {
   if (request.prev_kv) ++previous_wanted_;
   const WatchHandle handle = ++last_handle_;
   const auto added = watches_.emplace_hint(watches_.end(), handle, Watch::Make(handle, request, sink));
-  watch_bytes_ += MemoryBytesOf(*added->second);
+  watch_bytes_ += WatchBytes(request.key, request.end);
   PlaceByPosition(added->second.get());
   return handle;
+}
+
+bool AppliedWatchHub::ReserveMemoryFor(const WatchRequest& request) {
+  return watch_memory_.TryResize(watch_bytes_ + WatchBytes(request.key, request.end));
 }
 
 void AppliedWatchHub::Cancel(WatchHandle handle) {
@@ -113,7 +118,8 @@ void AppliedWatchHub::Cancel(WatchHandle handle) {
 std::unique_ptr<Watch> AppliedWatchHub::Forget(Watches::iterator watch) {
   std::unique_ptr<Watch> gone = std::move(watch->second);
   if (gone->prev_kv) --previous_wanted_;
-  watch_bytes_ -= MemoryBytesOf(*gone);
+  watch_bytes_ -= WatchBytes(gone->key(), gone->end());
+  watch_memory_.ShrinkTo(watch_bytes_);
   watches_.erase(watch);
   return gone;
 }
@@ -366,11 +372,17 @@ void AppliedWatchHub::StartLargeRevision() {
     if (wake_) wake_();
   });
 
-  for (std::size_t taken = 0; taken < limits_.queue_events && !before_large_.empty(); ++taken) {
-    const auto [next, handle] = *before_large_.begin();
-    if (next != revision) return;
+  // A sink that has been too slow for several watches at once gets them one at a time.
+  std::vector<Watch*> taken;
+  std::set<const WatchSink*> slow_sinks;
+  for (const auto& [next, handle] : before_large_ | std::views::take(limits_.queue_events)) {
+    if (next != revision) break;
 
     Watch* watch = watches_.at(handle).get();
+    if (!watch->was_collected_in_vain || slow_sinks.insert(watch->sink).second) taken.push_back(watch);
+  }
+
+  for (Watch* watch : taken) {
     TakeOut(watch);
     Place(watch, watch->sink->CanTake() ? Where::kInLargeRevision : Where::kBlocked);
   }
@@ -400,6 +412,7 @@ void AppliedWatchHub::OnReleased(LargeRevision::Released released, Revision revi
   const bool has_message = released.reason == Reason::kTooLarge || !released.events.empty();
   if (has_message && !watch->sink->CanTake()) {
     timeline_->FreeLater(std::make_shared<const std::vector<WatchEvent>>(std::move(released.events)));
+    watch->was_collected_in_vain = true;
     Place(watch, Where::kBlocked);
   } else if (released.reason == Reason::kDeferred) {
     Place(watch, revision < keys().compact_revision() ? Where::kBehind : Where::kBeforeLargeRevision);
@@ -410,6 +423,7 @@ void AppliedWatchHub::OnReleased(LargeRevision::Released released, Revision revi
     gone->sink->OnCompacted(gone->id, revision + 1);
   } else {
     watch->next = revision + 1;
+    watch->was_collected_in_vain = false;
     PlaceByPosition(watch);
     events_sent_ += released.events.size();
     if (has_message) watch->sink->OnEvents(watch->id, revision, std::move(released.events));

@@ -57,6 +57,7 @@ class AppliedWatchHub final : public WatchHub {
   void OnLargeRevision(Revision revision) { SkipTo(revision); }  // Its events must be read from history.
 
   WatchHandle Add(WatchRequest request, WatchSink* sink) override;
+  bool ReserveMemoryFor(const WatchRequest& request) override;
   void Cancel(WatchHandle watch) override;
   bool Synced(WatchHandle watch) const override;
   bool Deliver() override;
@@ -152,6 +153,8 @@ class AppliedWatchHub final : public WatchHub {
   std::size_t blocked_count_ = 0;
   bool may_unblock_ = false;  // Pump was called, and the full sinks have not been asked since.
   std::uint64_t watch_bytes_ = 0;
+  // The watches have an account of their own, because they would otherwise keep large requests waiting permanently.
+  MemoryReservation watch_memory_{std::make_shared<MemoryAccount>(account_->node())};
   std::deque<Applied> queue_;
   std::size_t queued_events_ = 0;
   std::uint64_t events_sent_ = 0;

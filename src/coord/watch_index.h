@@ -43,6 +43,7 @@ class Watch {
   Revision next;          // everything below was delivered, or lies before the start
   std::uint32_t due = 0;  // its place among what the hub is delivering, from one on; 0: nothing is due
   Where where = Where::kNowhere;
+  bool was_collected_in_vain = false;  // Its sink could not take the large revision that is next for it.
   const bool prev_kv;
   const bool no_put;
   const bool no_delete;

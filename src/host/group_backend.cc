@@ -79,12 +79,6 @@ Status FromTransferFate(replica::Fate fate) {
   }
 }
 
-// A restore or an import may exceed the quota however much of it is free, so its refusal raises no alarm.
-bool IsPartOfLoad(const coord::CommandBody& body) {
-  const auto* change = std::get_if<coord::ChangeConsul>(&body);
-  return change != nullptr ? coord::consul::IsPartOfLoad(*change) : std::holds_alternative<coord::ImportZnodes>(body);
-}
-
 }  // namespace
 
 GroupBackend::GroupBackend(const HostOptions& options, replica::Group& group, coord::Machine& machine,
@@ -244,42 +238,32 @@ void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& comman
                        [done, outcome = std::move(outcome)]() mutable { done(std::move(outcome)); });
     };
   }
-  if (const Status fits = growth_guard_.Check(command.body, group_.membership(), machine_); !fits.ok()) {
-    RefuseGrowth(deadline_ns, fits, std::move(command), std::move(done));
-    return;
+  const GrowthGuard::Verdict verdict = growth_guard_.Check(command.body, group_.membership(), machine_, quota_bytes_);
+  if (verdict.refusal.ok()) {
+    Submit({deadline_ns, 0, verdict.uses_quota}, std::move(command), std::move(done));
+  } else {
+    RefuseGrowth(deadline_ns, verdict, std::move(command), std::move(done));
   }
-  if (std::holds_alternative<coord::PreparePart>(command.body) && quota_bytes_ != 0 &&
-      machine_.participant().ExceedsOutcomeQuota(command.body, quota_bytes_)) {
-    SubmitIfRetry(deadline_ns, coord::errors::OutcomesOverQuota(), std::move(command), std::move(done));
-    return;
-  }
-  const std::uint64_t cost = quota_bytes_ == 0 ? 0 : coord::RoomCost(command.body);
-  // As in etcd, the member that hits the quota raises the alarm and refuses the request.
-  if (cost != 0 && OverQuota(cost)) {
-    if (IsShrinking() || IsPartOfLoad(command.body)) {
-      RefuseGrowth(deadline_ns, coord::errors::NoSpace(), std::move(command), std::move(done));
-      return;
-    }
-    if (!std::holds_alternative<coord::WriteZnodes>(command.body) &&
-        !std::holds_alternative<coord::PreparePart>(command.body)) {
-      RaiseNoSpace([done = std::move(done)] { done(coord::errors::NoSpace()); });
-      return;
-    }
-    RaiseNoSpace([] {});  // Apply then refuses the write in its session's order, unless it is a retry.
-  }
-  Submit({deadline_ns, 0, cost != 0}, std::move(command), std::move(done));
 }
 
-void GroupBackend::RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command,
-                                Done&& done) {
-  if (std::holds_alternative<coord::PreparePart>(command.body)) {
-    SubmitIfRetry(deadline_ns, refusal, std::move(command), std::move(done));
-  } else if (auto* write = std::get_if<coord::WriteZnodes>(&command.body)) {
-    // The session's later writes wait for this one's turn, so the log gets the refusal in its place.
-    *write = {.ops = {{.refusal = coord::ZnodeCode::kQuotaExceeded}}};
-    Submit({deadline_ns}, std::move(command), std::move(done));
+void GroupBackend::RefuseGrowth(std::uint64_t deadline_ns, const GrowthGuard::Verdict& verdict,
+                                coord::Command&& command, Done&& done) {
+  const coord::RefusalStyle style = coord::RulesOf(command.body).refusal;
+  if (style == coord::RefusalStyle::kReply) {
+    auto reply = [done = std::move(done), refusal = verdict.refusal] { done(refusal); };
+    if (verdict.raises_alarm) {
+      RaiseNoSpace(std::move(reply));
+    } else {
+      executor_.Post(std::move(reply));
+    }
+  } else if (verdict.raises_alarm) {
+    RaiseNoSpace([] {});  // Apply then refuses the command in its session's order, unless it is a retry.
+    Submit({deadline_ns, 0, verdict.uses_quota}, std::move(command), std::move(done));
+  } else if (style == coord::RefusalStyle::kUnlessRetry) {
+    SubmitIfRetry(deadline_ns, verdict.refusal, std::move(command), std::move(done));
   } else {
-    executor_.Post([done = std::move(done), refusal] { done(refusal); });
+    command.body = coord::WriteZnodes{.ops = {{.refusal = coord::ZnodeCode::kQuotaExceeded}}};
+    Submit({deadline_ns}, std::move(command), std::move(done));
   }
 }
 
@@ -315,15 +299,6 @@ void GroupBackend::WaitUntilRemoved(ReplicaId member, int polls_left, std::funct
   executor_.After(kRemovalPollIntervalNs, lifetime_.Guard([this, member, polls_left, done = std::move(done)]() mutable {
     WaitUntilRemoved(member, polls_left - 1, std::move(done));
   }));
-}
-
-bool GroupBackend::OverQuota(std::uint64_t cost) const {
-  return quota_bytes_ != 0 && machine_.size_bytes() + cost >= static_cast<std::uint64_t>(quota_bytes_);
-}
-
-// Compacted history counts until it has been removed. An alarm raised meanwhile would outlast its cause.
-bool GroupBackend::IsShrinking() const {
-  return machine_.stats().keyspace.compaction_backlog != 0;
 }
 
 void GroupBackend::RaiseNoSpace(std::function<void()> done) {
@@ -365,7 +340,8 @@ void GroupBackend::Submit(SubmitOptions options, coord::Command&& command, Done&
                    if (!outcome->status.ok() && std::holds_alternative<coord::PartReply>(outcome->body)) {
                      return ResubmitWhenUnlocked(options, *outcome, done);
                    }
-                   if (options.uses_quota && outcome->status.ok() && OverQuota(0) && !IsShrinking())
+                   if (options.uses_quota && outcome->status.ok() &&
+                       GrowthGuard::ReachesQuota(machine_, 0, quota_bytes_) && !GrowthGuard::IsShrinking(machine_))
                      RaiseNoSpace([] {});  // Concurrent writes each passed the quota check.
                    outcome->index = result.index;
                    done(std::move(*outcome));
@@ -410,7 +386,7 @@ void GroupBackend::UpdateRole() {
 
 void GroupBackend::OnApplied() {
   // Pinned records count against the quota, and a slow reader must not make writes fail.
-  if (OverQuota(static_cast<std::uint64_t>(quota_bytes_) / 5)) machine_.DropCompactedPins();
+  if (GrowthGuard::ReachesQuota(machine_, quota_bytes_ / 5, quota_bytes_)) machine_.DropCompactedPins();
   UpdateRole();
   if (blocked_requests_) blocked_requests_->SchedulePoll();
 }

@@ -106,14 +106,13 @@ class GroupBackend final : public coord::MachineBackend {
   int GuardPollsUntil(std::uint64_t deadline_ns) const;
   void PollGuard(int polls_left, std::function<bool()> is_decided, std::function<void(Status)> done);
   std::uint64_t CapDeadline(std::uint64_t deadline_ns) const;
-  void RefuseGrowth(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
+  void RefuseGrowth(std::uint64_t deadline_ns, const GrowthGuard::Verdict& verdict, coord::Command&& command,
+                    Done&& done);
   void SubmitIfRetry(std::uint64_t deadline_ns, const Status& refusal, coord::Command&& command, Done&& done);
   void Submit(SubmitOptions options, coord::Command&& command, Done&& done);
   void ResubmitWhenUnlocked(SubmitOptions options, const coord::CommandOutcome& refused, Done done);
   BlockedRequests& blocked_requests();
   void WaitUntilRemoved(ReplicaId member, int polls_left, std::function<void()> done);
-  bool OverQuota(std::uint64_t cost) const;
-  bool IsShrinking() const;
   void RaiseNoSpace(std::function<void()> done);
   void UpdateRole();
   bool IsLearner() const;  // False for a read replica of the system group, which is never promoted.

@@ -61,6 +61,30 @@ TEST(GrowthGuardTest, FullGroupStillGrantsRenewsDeletesAndCompacts) {
   EXPECT_EQ(member.ProposeAndWait(TestMember::Put("key", 1)), "ok");
 }
 
+TEST(GrowthGuardTest, SpaceBelowItsShareKeepsWritingOnFullNodes) {
+  for (const bool lacks_memory : {true, false}) {
+    TestMember member;
+    ASSERT_EQ(member.ProposeAndWait(TestMember::Put("key", 1)), "ok");
+    for (const std::uint64_t share_bytes : {1 << 20, 1}) {
+      member.backend.growth_guard().SetCapacities([=](ReplicaId) {
+        return NodeCapacity{true, lacks_memory, !lacks_memory, share_bytes, share_bytes};
+      });
+      EXPECT_EQ(member.ProposeAndWait(TestMember::Put("key", 1)) == "ok", share_bytes != 1) << lacks_memory;
+    }
+  }
+}
+
+TEST(GrowthGuardTest, FullGroupWithManyLeasesGrantsNoMoreButStillRenews) {
+  TestMember member;
+  member.backend.set_quota_bytes(0);
+  for (std::int64_t id = 1; id <= 20'000; ++id)
+    member.group.ApplyCommand(coord::EncodeCommand({{}, coord::LeaseGrantRequest{id, 60}}));
+  SetVoters(member, "mmm");
+
+  EXPECT_EQ(member.ProposeAndWait(coord::LeaseGrantRequest{30'000, 60}), coord::errors::NoSpace().message());
+  EXPECT_EQ(member.ProposeAndWait(coord::LeaseRenewRequest{7}), "ok");
+}
+
 TEST(GrowthGuardTest, RestoreThatExceedsTheQuotaRaisesNoAlarm) {
   TestMember member;
   const coord::consul::Note part{"id", std::string(2 * kQuota, 'x')};
@@ -79,7 +103,8 @@ TEST(GrowthGuardTest, DeletionThatNeedsMoreMemoryThanIsLeftIsRefusedButASmallerO
   const auto memory_left = std::make_shared<std::atomic<std::uint64_t>>(0);
   const GrowthGuard guard(memory_left);
   const auto allows = [&](const char* key, const char* end) {
-    return guard.Check(coord::DeleteRangeRequest{key, end, false}, member.group.membership(), *member.machine).ok();
+    return guard.Check(coord::DeleteRangeRequest{key, end, false}, member.group.membership(), *member.machine, 0)
+        .refusal.ok();
   };
 
   EXPECT_FALSE(allows("0", "9"));

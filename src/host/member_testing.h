@@ -173,9 +173,8 @@ struct TestMember {
     HostHooks result;
     result.peers = &peers;
     result.max_feature_level = [this](ReplicaId) { return peer_level; };
-    result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> slot) {
-      return std::make_unique<EmptyDownload>(std::move(slot));
-    };
+    result.open_etcd_file = [](const std::shared_ptr<replica::SnapshotSource>&, std::shared_ptr<const bool> slot,
+                               env::Executor&) { return std::make_unique<EmptyDownload>(std::move(slot)); };
     return result;
   }
 };

@@ -91,7 +91,7 @@ struct NodeServices {
 // Opens a download of `source` in the format of etcd's database file. The download must keep `slot`, which counts
 // against the limit of concurrent downloads.
 using OpenEtcdFile = std::function<std::unique_ptr<coord::SnapshotDownload>(
-    std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> slot)>;
+    std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> slot, env::Executor& executor)>;
 
 struct HostHooks {
   PeerTable* peers = nullptr;  // Required. The node's table, which must outlive the host.

@@ -60,7 +60,7 @@ Result<std::unique_ptr<coord::SnapshotDownload>> SnapshotDownloads::Open(coord::
                                      " snapshots are being saved from this member already; try again later");
   }
   if (format == coord::SnapshotFormat::kEtcd) {
-    return open_etcd_file_(machine_.OpenSnapshot(), slot_);
+    return open_etcd_file_(machine_.OpenSnapshot(), slot_, executor_);
   }
   // The core discards its log for an incoming snapshot shortly before the group reports that it is installing.
   const std::optional<consensus::SnapshotMeta> meta = group_.MetaNow();

@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "consensus/core.h"
 #include "env/clock.h"
 #include "replica/state_machine.h"

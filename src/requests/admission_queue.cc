@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/limits/capacity.h"
 
 namespace quorate::requests {
 namespace {
@@ -97,6 +98,10 @@ void MoveToInbox(Ticket& ticket) {
 
 }  // namespace
 
+void AdmissionQueue::SetMemoryLimit(std::uint64_t limit_bytes) {
+  queued_bytes_max_ = BufferBytesMax(limit_bytes, kQueuedBytesMax);
+}
+
 void AdmissionQueue::SetElectionTimeout(std::uint64_t timeout_ns) {
   const std::lock_guard lock(mutex_);
   wait_max_ns_ = std::max(wait_max_ns_, 5 * kSecond + 2 * timeout_ns);
@@ -144,7 +149,8 @@ bool AdmissionQueue::Enter(Ticket& ticket, std::string_view caller, std::string_
   }
 
   // A small request is refused later than a large one, so that a flood of large writes cannot shut it out.
-  const std::uint64_t bytes_max = ticket.bytes > kSmallRequestBytes ? kQueuedBytesMax : kQueuedBytesMax / 4 * 5;
+  const std::uint64_t bytes_max =
+      ticket.bytes > kSmallRequestBytes ? queued_bytes_max_.load() : queued_bytes_max_ / 4 * 5;
   if (queued_bytes_ + CostOf(ticket) > bytes_max && ticket.start_anyway_after_ns == 0) {
     ticket.refused = true;
     MoveToInbox(ticket);

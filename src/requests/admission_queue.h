@@ -98,6 +98,7 @@ class AdmissionQueue {
   enum class Outcome : std::uint8_t { kSucceeded, kFailed, kNoCredentials };
 
   void SetElectionTimeout(std::uint64_t timeout_ns);  // A write may queue for as long as a proposal may take.
+  void SetMemoryLimit(std::uint64_t limit_bytes);     // Lowers the bound on the queued bytes on a small node.
   std::shared_ptr<SpaceQueue> SpaceNamed(std::string_view name);
   void SetLimits(const std::vector<RateLimit>& limits);  // Also forgets the spaces that are no longer in use.
 
@@ -125,6 +126,7 @@ class AdmissionQueue {
   std::map<std::uint64_t, std::list<Ticket*>> lanes_;
   std::uint64_t wait_max_ns_ = 7 * kSecond;
   std::uint64_t queued_bytes_ = 0;
+  std::atomic<std::uint64_t> queued_bytes_max_ = kQueuedBytesMax;
 };
 
 }  // namespace quorate::requests

@@ -312,6 +312,7 @@ void Request::AddOutput(std::size_t bytes) {
 }
 
 void Request::AddWork(const WorkTimes& times) {
+  unreported_.cpu_microseconds += static_cast<double>(times.apply_ns) / kMicrosecond;
   work_.apply_ns += times.apply_ns;
   work_.disk_ns += times.disk_ns;
 }

@@ -23,6 +23,7 @@ Protocol ProtocolNamed(std::string_view name);  // Returns kHttp for an unknown 
 // Counts or rates of requests.
 struct Traffic {
   double requests = 0, bytes_in = 0, bytes_out = 0, errors = 0, limited = 0, watch_events = 0;
+  double cpu_microseconds = 0;
 
   void Add(const Traffic& other, double factor = 1) {
     requests += factor * other.requests;
@@ -31,6 +32,7 @@ struct Traffic {
     errors += factor * other.errors;
     limited += factor * other.limited;
     watch_events += factor * other.watch_events;
+    cpu_microseconds += factor * other.cpu_microseconds;
   }
 };
 

@@ -17,8 +17,11 @@ namespace {
 // The buffers are sized by --memory, and unlike the caches they cannot shrink later.
 void FitMemoryIntoLimit(ServeConfig* config) {
   constexpr std::uint64_t kMemoryBytesMin = 64 << 20;
-  const std::uint64_t bytes_max = std::max(MemoryLimitBytes() / 2, kMemoryBytesMin);
-  if (config->memory_bytes <= bytes_max || !config->memory_guard) return;
+  if (!config->memory_guard) return;
+
+  config->memory_limit_bytes = MemoryLimitBytes();
+  const std::uint64_t bytes_max = std::max(config->memory_limit_bytes / 2, kMemoryBytesMin);
+  if (config->memory_bytes <= bytes_max) return;
   LogInfo("--memory is lowered to " + std::to_string(bytes_max >> 20) + " MiB, because of this process's memory limit");
   config->memory_bytes = bytes_max;
 }

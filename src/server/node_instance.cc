@@ -634,8 +634,9 @@ class NodeInstanceImpl final : public NodeInstance {
     };
     around.on_caught_up = around.on_applied;
     around.periodic_tasks = [this] { DoChores(); };
-    around.open_etcd_file = [](std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place) {
-      return std::make_unique<etcd_file::EtcdFileDownload>(std::move(source), std::move(place));
+    around.open_etcd_file = [](std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place,
+                               env::Executor& executor) {
+      return std::make_unique<etcd_file::EtcdFileDownload>(std::move(source), std::move(place), &executor);
     };
     return around;
   }

@@ -67,7 +67,8 @@ void DrawSmallSteps(SeededRandom& random, StorageOptions& storage) {
                      .pump_cost = draw(8),
                      .delivery_cost = draw(3),
                      .group = draw(3),
-                     .chunk_bytes = draw(400)};
+                     .chunk_bytes = draw(400),
+                     .collected_bytes = draw(2'000)};
   machine.rows = {.compaction_chunk = draw(8),
                   .compaction_step = draw(4),
                   .compaction_run = draw(3),
@@ -77,6 +78,12 @@ void DrawSmallSteps(SeededRandom& random, StorageOptions& storage) {
                   .sweep_part_bytes = draw(1'000)};
   machine.balance_entries = draw(16);
   storage.watch_appetite = draw(8);
+
+  machine.rows.range_step = draw(4);
+  machine.rows.revision_events = draw(4);
+  machine.reads.short_read_visits = draw(12);
+  machine.reads.slice_work = draw(4 * kCopyWork);
+  machine.command_slice_work = draw(2 * kChangeWork);
 }
 
 template <class T>

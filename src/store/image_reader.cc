@@ -43,6 +43,24 @@ bool ImageReader::Erased(Table table, std::string_view key) const {
   });
 }
 
+// The engine may have received the rows above the view since it was pinned. It must read them to skip them, and would
+// do so again for each part of a snapshot.
+Status ImageReader::ScanView(Table table, std::string_view begin, std::string_view end, const ScanVisitor& visit) {
+  if (const auto known = gaps_.find(table); known != gaps_.end() && known->second.begin <= begin) {
+    const std::optional<std::string>& gap_end = known->second.end;
+    if (!gap_end || (!end.empty() && end <= *gap_end)) return Status::Ok();
+    if (begin <= *gap_end) return image_.view->Scan(table, *gap_end, end, visit);
+  }
+
+  std::optional<std::string> first_key;
+  RETURN_IF_ERROR(image_.view->Scan(table, begin, end, [&](std::string_view key, std::string_view value) {
+    if (!first_key) first_key = key;
+    return visit(key, value);
+  }));
+  if (first_key || end.empty()) gaps_[table] = {std::string(begin), std::move(first_key)};
+  return Status::Ok();
+}
+
 Status ImageReader::ScanWithDeadRows(Table table, std::string_view begin, std::string_view end,
                                      const ScanVisitor& visit) {
   const std::vector<TableWrite>& writes = above().writes;
@@ -62,7 +80,7 @@ Status ImageReader::ScanWithDeadRows(Table table, std::string_view begin, std::s
     }
     return false;
   };
-  const Status status = image_.view->Scan(table, begin, end, [&](std::string_view key, std::string_view value) {
+  const Status status = ScanView(table, begin, end, [&](std::string_view key, std::string_view value) {
     if (above_until(&key) || stopped || Erased(table, key)) return !stopped;
     stopped = !visit(key, value);
     return !stopped;

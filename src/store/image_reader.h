@@ -4,7 +4,9 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -32,12 +34,20 @@ class ImageReader {
     std::vector<TableRange> erased;
   };
 
+  // A range of one table in which the view has no row.
+  struct Gap {
+    std::string begin;
+    std::optional<std::string> end;  // Unset at the end of the table.
+  };
+
+  Status ScanView(Table table, std::string_view begin, std::string_view end, const ScanVisitor& visit);
   Status ScanWithDeadRows(Table table, std::string_view begin, std::string_view end, const ScanVisitor& visit);
   const Above& above();
   bool Erased(Table table, std::string_view key) const;
 
   Image image_;
   std::optional<Above> above_;
+  std::map<Table, Gap> gaps_;  // The last one that was met in each table.
   DeadRowFilter filter_{std::bind_front(&ImageReader::ScanWithDeadRows, this)};
 };
 

@@ -7,7 +7,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "store/range_planner.h"
 
 namespace quorate::store {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 
 namespace quorate::store {
 namespace {
@@ -210,6 +210,8 @@ void RangePlanner::Consider(Candidate&& candidate) {
     if (!options_.filter->accepts(kv)) return;
   }
 
+  if (options_.sort_by == SortBy::kValue) candidate.value = MustDecodePut(candidate.record).value.view();
+
   if (chosen_.size() < chosen_max_) {
     if (chosen_.size() == kManyChosenKeys) chosen_.reserve(std::min(chosen_max_, keys_in_index_));
     chosen_record_bytes_ += candidate.record.size();
@@ -245,7 +247,7 @@ bool RangePlanner::Precedes(const Candidate& a, const Candidate& b) const {
       order = a.point.key().revision <=> b.point.key().revision;
       break;
     case SortBy::kValue:
-      order = MustDecodePut(a.record).value <=> MustDecodePut(b.record).value;
+      order = a.value <=> b.value;
       break;
   }
   if (order == 0) return a.position < b.position;

@@ -43,9 +43,10 @@ class RangePlanner {
   struct Candidate {
     const KeyHistory* history = nullptr;
     Point point;
-    std::uint32_t position = 0;  // In the scan.
-    NewestMeta meta = {};        // The version is zero until the metadata is known.
-    Bytes record = {};           // Empty until the record is needed and found.
+    std::uint32_t position = 0;   // In the scan.
+    NewestMeta meta = {};         // The version is zero until the metadata is known.
+    Bytes record = {};            // Empty until the record is needed and found.
+    std::string_view value = {};  // A part of the record. It is set only to sort by it.
   };
 
   void ChooseKeys();

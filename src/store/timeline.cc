@@ -133,6 +133,7 @@ class TimelineImpl final : public Timeline {
   }
   void LoadRevisionPart(Model model, const RevisionPart& previous, std::size_t max_events, std::size_t max_bytes,
                         std::function<void(Result<RevisionPart>)> done) override;
+  env::Executor& executor() const override { return state_.buffer.engine().executor(); }
   void FreeLater(std::shared_ptr<const void> garbage) override {
     state_.buffer.engine().Apart([garbage = std::move(garbage)] { return Status(); }, [](const Status&) {});
   }

@@ -129,6 +129,7 @@ class Timeline {
   virtual void LoadRevisionPart(Model model, const RevisionPart& previous, std::size_t max_events,
                                 std::size_t max_bytes, std::function<void(Result<RevisionPart>)> done) = 0;
 
+  virtual env::Executor& executor() const = 0;
   // Drops the reference on another thread, because freeing a million small objects takes too long for this one.
   virtual void FreeLater(std::shared_ptr<const void> garbage) = 0;
 

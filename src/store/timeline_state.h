@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/lifetime_guard.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "store/key_index.h"
 #include "store/keyspace.h"
 #include "store/range_counter.h"

@@ -8,13 +8,15 @@ namespace {
 
 constexpr std::uint64_t kEventBytes = 64;  // The overhead per event, in addition to its key and value.
 constexpr std::uint64_t kDeliveryBytes = 64;
-constexpr std::size_t kUndeliveredMax = 64;  // Less than a millisecond of work, even with one socket per watch.
+constexpr std::size_t kSharedEventsMax = 16'384;  // Comparing and copying more would take too long for one step.
+constexpr std::size_t kUndeliveredMax = 64;       // Less than a millisecond of work, even with one socket per watch.
 // With this many watches or more, the worker copies keys and values, so that threads do not share reference counts.
 constexpr std::size_t kDeepCopyWatchesMin = 16;
 
 std::uint64_t BytesOf(const std::vector<coord::WatchEvent>& events) {
   std::uint64_t bytes = kDeliveryBytes;
   for (const coord::WatchEvent& watch_event : events) {
+    if (bytes > WatchFeed::kWorkerBytesMax) break;  // That already stops all further events.
     bytes += kEventBytes + watch_event.event.kv.key.size() + watch_event.event.kv.value.size();
     if (watch_event.prev_kv) bytes += kEventBytes + watch_event.prev_kv->key.size() + watch_event.prev_kv->value.size();
   }
@@ -94,7 +96,7 @@ void WatchFeed::RequestProgress(std::vector<coord::WatchHandle> watches,
 void WatchFeed::Send(Stream& stream, coord::WatchHandle watch, Revision revision,
                      std::vector<coord::WatchEvent> events) {
   Mailbox& mailbox = bridge_.to_worker();
-  if (last_delivery_ == nullptr || last_mailbox_version_ != mailbox.version() ||
+  if (last_delivery_ == nullptr || last_mailbox_version_ != mailbox.version() || events.size() > kSharedEventsMax ||
       !std::ranges::equal(events, last_delivery_->events, IsSameRecord)) {
     const std::uint64_t bytes = BytesOf(events);
     auto delivery = std::make_shared<Delivery>(Delivery{revision, bytes, std::move(events), {}});

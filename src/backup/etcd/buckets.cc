@@ -1,9 +1,11 @@
 #include "backup/etcd/buckets.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/codec.h"
+#include "base/limits/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/auth/records.h"
 #include "coord/consul/restore.h"
@@ -56,7 +58,7 @@ void AddNumbered(std::string_view key, std::string_view value, Bucket* bucket) {
   Writer both;
   both.PutBytes(key);
   both.PutRaw(value);
-  bucket->emplace(Ordered(bucket->size()), std::move(both).Take());
+  bucket->emplace_hint(bucket->end(), Ordered(bucket->size()), std::move(both).Take());
 }
 
 }  // namespace
@@ -67,18 +69,39 @@ std::string Ordered(std::uint64_t number) {
   return std::move(w).Take();
 }
 
-std::uint64_t WriteBuckets(const std::map<std::string, Bucket>& buckets, std::uint64_t next_page,
-                           std::vector<Element>* names, std::string* out) {
+std::vector<BucketPlan> PlanBuckets(const std::map<std::string, Bucket>& buckets, std::uint64_t next_page,
+                                    std::vector<Element>* names) {
+  std::vector<BucketPlan> plans;
   for (const auto& [name, bucket] : buckets) {
-    BucketPlan plan;
-    for (const auto& [key, value] : bucket) plan.Add(key, value.size());
+    BucketPlan& plan = plans.emplace_back();
+    for (const auto& [key, value] : bucket) {
+      SlicedTask::CountWork(kVisitWork);
+      plan.Add(key, value.size());
+    }
     plan.Place(next_page);
-    BucketWriter writer(plan);
-    for (const auto& [key, value] : bucket) writer.Add({key, value}, out);
     names->push_back({name, EncodeBucket(plan.root()), true});
     next_page = plan.end();
   }
-  return next_page;
+  return plans;
+}
+
+void WritePlannedBuckets(std::map<std::string, Bucket> buckets, const std::vector<BucketPlan>& plans,
+                         std::string* out) {
+  for (auto&& [bucket, plan] : std::views::zip(buckets | std::views::values, plans)) {
+    BucketWriter writer(plan);
+    while (!bucket.empty()) {
+      Bucket::node_type element = bucket.extract(bucket.begin());
+      SlicedTask::CountWork((2 * kCopyWork) + (element.mapped().size() / kBytesPerWork));
+      writer.Add({std::move(element.key()), std::move(element.mapped())}, out);
+    }
+  }
+}
+
+std::uint64_t WriteBuckets(const std::map<std::string, Bucket>& buckets, std::uint64_t next_page,
+                           std::vector<Element>* names, std::string* out) {
+  const std::vector<BucketPlan> plans = PlanBuckets(buckets, next_page, names);
+  WritePlannedBuckets(buckets, plans, out);
+  return plans.empty() ? next_page : plans.back().end();
 }
 
 std::string EncodeRevisionKey(const RevisionKey& key) {
@@ -181,9 +204,12 @@ Status SmallBuckets::Add(const replica::SnapshotRow& row) {
 
 std::map<std::string, Bucket> SmallBuckets::Take() {
   for (const auto& [id, session] : sessions_) {
+    SlicedTask::CountWork(kChangeWork);
     buckets_[std::string(kLeaseBucket)][id] = EncodeLease(id, session, now_ns_);
   }
-  for (const replica::SnapshotRow& row : consul_) {
+  for (; !consul_.empty(); consul_.pop_front()) {
+    const replica::SnapshotRow& row = consul_.front();
+    SlicedTask::CountWork(kChangeWork + (row.value.size() / kBytesPerWork));
     AddNumbered(row.key, coord::consul::RowWithRebasedTimer(row.key, row.value.view(), now_ns_),
                 &buckets_[std::string(kConsulBucket)]);
   }

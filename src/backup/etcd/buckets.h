@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -58,6 +59,10 @@ using Bucket = std::map<std::string, std::string>;
 // REQUIRES that none is empty.
 std::uint64_t WriteBuckets(const std::map<std::string, Bucket>& buckets, std::uint64_t next_page,
                            std::vector<Element>* names, std::string* out);
+// The two halves of WriteBuckets. They may run in slices.
+std::vector<BucketPlan> PlanBuckets(const std::map<std::string, Bucket>& buckets, std::uint64_t next_page,
+                                    std::vector<Element>* names);
+void WritePlannedBuckets(std::map<std::string, Bucket> buckets, const std::vector<BucketPlan>& plans, std::string* out);
 
 // The small tables of a snapshot, row by row, as etcd's buckets.
 class SmallBuckets {
@@ -82,7 +87,7 @@ class SmallBuckets {
   Revision compacted_wholly_ = 0;  // as the records are
   std::uint64_t now_ns_ = 0;       // cluster time
   std::vector<std::pair<std::string, coord::SessionRecord>> sessions_;
-  std::vector<replica::SnapshotRow> consul_;  // until the time is known
+  std::deque<replica::SnapshotRow> consul_;  // until the time is known
   std::map<std::string, Bucket> buckets_;
 };
 

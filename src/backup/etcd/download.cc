@@ -36,15 +36,21 @@ std::size_t SizeOf(const store::RecordRow& row) {
 
 }  // namespace
 
-EtcdFileDownload::EtcdFileDownload(std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place)
+EtcdFileDownload::EtcdFileDownload(std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place,
+                                   env::Executor* executor)
     : source_(std::move(source)),
       place_(std::move(place)),
+      executor_(executor),
       small_(source_->applied()),
       record_{kRecords, {}},
       value_{kValues, {}} {}
 
 void EtcdFileDownload::Next(std::function<void(Result<Piece>)> done) {
   done_ = std::move(done);
+  if (head_task_) {
+    ContinueHeadSoon();
+    return;
+  }
   if (writer_) return Read(&record_, &EtcdFileDownload::OnRecords);
   Read(&planned_, &EtcdFileDownload::OnPlanned);
 }
@@ -76,10 +82,35 @@ Status EtcdFileDownload::PlanRecord(const replica::SnapshotRow& row) {
   return Status::Ok();
 }
 
-// Everything but the records: with the plan it is known where they will lie.
 void EtcdFileDownload::Begin() {
+  head_task_.emplace(executor_ != nullptr ? kSliceWork : UINT64_MAX, [this] { WriteHead(); });
+  ContinueHead();
+}
+
+// Each slice gives one piece, unless it has only planned.
+void EtcdFileDownload::ContinueHead() {
+  if (!head_task_.value().RunSlice()) {
+    out_.empty() ? ContinueHeadSoon() : Answer();
+    return;
+  }
+
+  head_task_.reset();
+  const bool has_records = !writer_.emplace(plan_).done();
+  out_.empty() && has_records ? Read(&record_, &EtcdFileDownload::OnRecords) : Answer();
+}
+
+void EtcdFileDownload::ContinueHeadSoon() {
+  executor_->Post([this, alive = std::weak_ptr<const bool>(alive_)] {
+    if (!alive.expired()) ContinueHead();
+  });
+}
+
+// Everything but the records: with the plan it is known where they will lie.
+void EtcdFileDownload::WriteHead() {
+  std::map<std::string, Bucket> buckets = small_.Take();
   std::vector<Element> names;
-  size_ = WriteBuckets(small_.Take(), kNamesPage + 1, &names, &out_) * kPageBytes;
+  const std::vector<BucketPlan> plans = PlanBuckets(buckets, kNamesPage + 1, &names);
+  size_ = plans.back().end() * kPageBytes;
   if (!plan_.empty()) {
     plan_.Place(size_ / kPageBytes);
     const auto place =
@@ -88,11 +119,9 @@ void EtcdFileDownload::Begin() {
     size_ = plan_.end() * kPageBytes;
   }
   const Meta meta{kNamesPage, kFreelistPage, size_ / kPageBytes};
-  out_ =
-      EncodeMeta(0, meta) + EncodeMeta(1, meta) + EncodeFreelist(kFreelistPage) + EncodeLeaf(kNamesPage, names) + out_;
+  out_ = EncodeMeta(0, meta) + EncodeMeta(1, meta) + EncodeFreelist(kFreelistPage) + EncodeLeaf(kNamesPage, names);
   size_ += kDigestBytes;
-  writer_.emplace(plan_);
-  Answer();
+  WritePlannedBuckets(std::move(buckets), plans, &out_);
 }
 
 void EtcdFileDownload::OnRecords(Rows& rows) {
@@ -132,7 +161,7 @@ void EtcdFileDownload::WriteRecords() {
 }
 
 void EtcdFileDownload::Answer() {
-  const bool last = writer_->done();
+  const bool last = writer_ && writer_->done();
   sha_.Add(out_);
   if (last) out_ += sha_.Digest();
   std::exchange(done_, nullptr)(Piece{Bytes(std::exchange(out_, {})), last});

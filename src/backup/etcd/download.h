@@ -18,8 +18,10 @@
 
 #include "backup/etcd/buckets.h"
 #include "backup/etcd/plan.h"
+#include "base/limits/sliced_task.h"
 #include "base/sha256.h"
 #include "coord/backend.h"
+#include "env/executor.h"
 #include "replica/snapshot_file.h"
 #include "replica/state_machine.h"
 
@@ -27,8 +29,9 @@ namespace quorate::server::etcd_file {
 
 class EtcdFileDownload final : public coord::SnapshotDownload {
  public:
-  // `place` counts as taken while it is held.
-  EtcdFileDownload(std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place);
+  // `place` counts as taken while it is held. Without an `executor`, the small buckets are written in one step.
+  EtcdFileDownload(std::shared_ptr<replica::SnapshotSource> source, std::shared_ptr<const bool> place,
+                   env::Executor* executor = nullptr);
 
   std::uint64_t size_estimate_bytes() const override { return size_; }  // exact, once there was a piece
   void Next(std::function<void(Result<Piece>)> done) override;
@@ -44,6 +47,9 @@ class EtcdFileDownload final : public coord::SnapshotDownload {
   void OnPlanned(Rows& rows);
   Status PlanRecord(const replica::SnapshotRow& row);
   void Begin();
+  void WriteHead();
+  void ContinueHead();
+  void ContinueHeadSoon();
   void OnRecords(Rows& rows);
   void OnValues(Rows& rows);
   void WriteRecords();
@@ -52,6 +58,7 @@ class EtcdFileDownload final : public coord::SnapshotDownload {
 
   const std::shared_ptr<replica::SnapshotSource> source_;
   const std::shared_ptr<const bool> place_;
+  env::Executor* const executor_;
   std::function<void(Result<Piece>)> done_;
   SmallBuckets small_;
   BucketPlan plan_;  // of the bucket of keys
@@ -61,6 +68,7 @@ class EtcdFileDownload final : public coord::SnapshotDownload {
   std::deque<replica::SnapshotRow> records_, values_;
   std::string out_;
   Sha256 sha_;
+  std::optional<SlicedTask> head_task_;  // Runs WriteHead, and so must follow the fields that that uses.
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
 };
 

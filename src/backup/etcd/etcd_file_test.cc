@@ -78,7 +78,7 @@ class EtcdFileTest : public ::testing::Test {
   }
   std::string Save() { return Save(machine_->OpenSnapshot()); }
   std::string Save(std::shared_ptr<replica::SnapshotSource> source) {
-    EtcdFileDownload download(std::move(source), nullptr);
+    EtcdFileDownload download(std::move(source), nullptr, &machine_.executor());
     std::string file;
     for (bool last = false; !last;) {
       bool answered = false;

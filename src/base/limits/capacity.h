@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 
 namespace quorate {
@@ -29,6 +30,23 @@ constexpr std::uint64_t MemoryThresholdBytes(std::uint64_t limit_bytes) {
 constexpr std::uint64_t ApplyQueueBytesMax(std::uint64_t limit_bytes) {
   constexpr std::uint64_t kQueueBytesMin = 8 << 20;
   return std::max((limit_bytes - MemoryThresholdBytes(limit_bytes)) / 8, kQueueBytesMin);
+}
+
+// Bounds one kind of buffer, such as unread responses, of which a large node may hold `bytes_max`. Each kind gets half
+// of the memory above the threshold, because they are seldom full together.
+constexpr std::uint64_t BufferBytesMax(std::uint64_t limit_bytes, std::uint64_t bytes_max) {
+  constexpr std::uint64_t kBufferBytesMin = 8 << 20;
+  return std::min(std::max(limit_bytes / 8, kBufferBytesMin), bytes_max);
+}
+
+// While memory or disk space is short, a space may grow only if it uses less than this. The largest space never may.
+// The share falls to zero as the others use up the margin that lies before the reserve. It is a power of two, so that
+// it seldom changes.
+constexpr std::uint64_t SpaceShareBytes(std::uint64_t largest_space_bytes, std::uint64_t left_bytes,
+                                        std::uint64_t margin_bytes) {
+  constexpr std::uint64_t kSteps = 64;
+  const std::uint64_t steps_left = margin_bytes == 0 ? 0 : kSteps * std::min(left_bytes, margin_bytes) / margin_bytes;
+  return std::bit_floor(largest_space_bytes / 2 / kSteps * steps_left);
 }
 
 // A node with less free space than this has none left for more data. The rest is for the log of deletions, and for

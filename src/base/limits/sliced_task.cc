@@ -1,4 +1,4 @@
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 
 #include <sys/mman.h>
 #include <ucontext.h>
@@ -150,7 +150,7 @@ bool SlicedTask::RunSlice() {
   if (is_finished_) return true;
   if (stack_ == nullptr) stack_ = SpareStack() != nullptr ? std::move(SpareStack()) : std::make_unique<Stack>();
 
-  used_work_ = 0;
+  earlier_work_ += std::exchange(used_work_, 0);
   SlicedTask* const outer_task = std::exchange(running_task, this);
   stack_->SwitchIn();
   running_task = outer_task;

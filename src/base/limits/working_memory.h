@@ -8,6 +8,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -34,6 +35,7 @@ class MemoryAccount {
  public:
   explicit MemoryAccount(std::shared_ptr<WorkingMemory> node) : node_(std::move(node)) {}
 
+  const std::shared_ptr<WorkingMemory>& node() const { return node_; }
   std::uint64_t reserved_bytes() const { return reserved_bytes_; }
 
  private:
@@ -63,7 +65,10 @@ class MemoryReservation {
     return true;
   }
 
+  void ShrinkTo(std::uint64_t bytes) { Set(std::min(bytes, bytes_)); }
+
   std::uint64_t bytes() const { return bytes_; }
+  bool is_alone_in_account() const { return account_->reserved_bytes() <= bytes_; }
 
  private:
   void Set(std::uint64_t bytes) {

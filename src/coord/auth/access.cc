@@ -2,8 +2,8 @@
 
 #include <set>
 
+#include "base/limits/sliced_task.h"
 #include "base/prefix.h"
-#include "base/sliced_task.h"
 #include "coord/errors.h"
 #include "coord/lock/fencing.h"
 
@@ -76,7 +76,10 @@ Status Access::CheckWritesKeysOf(const Identity& who, std::int64_t session) cons
 Status Access::CheckLeaseKeys(const Identity& who, std::int64_t lease) const {
   if (!auth_.enabled() || auth_.CheckAdmin(who).ok()) return {};
   RETURN_IF_ERROR(auth_.CheckUser(who));
-  for (const std::string_view key : sessions_.KeysOf(lease)) RETURN_IF_ERROR(CheckRead(who, key, {}));
+  for (const std::string_view key : sessions_.KeysOf(lease)) {
+    SlicedTask::CountWork(kVisitWork);
+    RETURN_IF_ERROR(CheckRead(who, key, {}));
+  }
   return {};
 }
 

@@ -6,7 +6,6 @@
 #include "base/time_units.h"
 #include "coord/machine_backend.h"
 #include "coord/machine_test_util.h"
-#include "coord/read_results.h"
 
 namespace quorate::coord {
 namespace {

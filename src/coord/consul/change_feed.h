@@ -13,6 +13,7 @@
 namespace quorate::coord {
 struct Command;
 struct State;
+class TreeReads;
 }  // namespace quorate::coord
 
 namespace quorate::coord::consul {
@@ -28,13 +29,14 @@ class ChangeListener {
 
 class ChangeFeed {
  public:
-  explicit ChangeFeed(const State& state) : state_(&state) {}
+  ChangeFeed(const State& state, TreeReads& tree_reads) : state_(&state), tree_reads_(tree_reads) {}
 
   void AddListener(ChangeListener* listener) { listeners_.push_back(listener); }
   void RemoveListener(ChangeListener* listener) { std::erase(listeners_, listener); }
   const Store& store() const;    // Do not keep the reference: a snapshot replaces the store.
   std::uint64_t now_ns() const;  // The latest cluster time that this member knows.
   std::uint32_t feature_level() const;
+  TreeReads& tree_reads() const { return tree_reads_; }
 
   // The following methods are for GroupMachine.
   std::uint64_t bytes() const;
@@ -48,6 +50,7 @@ class ChangeFeed {
 
  private:
   const State* state_;
+  TreeReads& tree_reads_;
   std::vector<ChangeListener*> listeners_;
 };
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/bug.h"
+#include "base/limits/sliced_task.h"
 
 namespace quorate::coord::consul {
 namespace {
@@ -85,10 +86,12 @@ Index IndexOfKeys(const Store& store, std::string_view prefix, std::string_view 
   Index index = FloorIndex(store);
   for (const Entry& entry : store.All<Entry>(prefix, from)) {
     if (past_end(entry.key)) break;
+    SlicedTask::CountWork(kVisitWork);
     index = std::max(index, entry.modify_index);
   }
   for (const Tombstone& tombstone : store.All<Tombstone>(key_prefix, first)) {
     if (past_end(std::string_view(tombstone.topic).substr(1)) || QUORATE_BUG(consul_prefix_forgets_deletions)) break;
+    SlicedTask::CountWork(kVisitWork);
     index = std::max(index, tombstone.index);
   }
   for (const TombstoneRange& range : store.All<TombstoneRange>(key_prefix, first)) {

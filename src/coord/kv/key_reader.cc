@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/bug.h"
 #include "base/check.h"
 #include "base/time_units.h"
 #include "coord/checks.h"
@@ -157,7 +158,7 @@ void KeyReader::Read(const Identity& who, TxnRequest request, Done done) {
 }
 
 void KeyReader::Try(const PendingPtr& read) {
-  if (state_->buffer->in_long_entry()) {
+  if (state_->buffer->in_long_entry() && !QUORATE_BUG(coord_read_between_slices)) {
     state_->buffer->AfterLongEntry(TryAgainLater(read));
     return;
   }
@@ -286,12 +287,13 @@ void KeyReader::StartLongRead() {
 void KeyReader::OnLongReadDone(const Status& status) {
   const PendingPtr read = long_reads_.front();
   const bool lacked_memory = read->sliced->lacked_memory();
+  const WorkTimes times{.apply_ns = read->sliced->estimated_work_ns()};
   state_->timeline->FreeLater(std::exchange(read->sliced, nullptr)->reads());
   Result<AnswerBody> body = std::exchange(read->body, AnswerBody());
   std::shared_ptr<MemoryReservation> memory = std::move(read->options.memory);
 
   // The memory of the earlier answers becomes free when they are encoded.
-  if (lacked_memory && account_->reserved_bytes() > memory->bytes() && read->memory_waits < kMemoryWaitsMax) {
+  if (lacked_memory && !memory->is_alone_in_account() && read->memory_waits < kMemoryWaitsMax) {
     const std::uint64_t wait_ns = kFirstMemoryWaitNs << read->memory_waits++;
     state_->buffer->engine().executor().After(wait_ns, lifetime_.Guard([this, weak = std::weak_ptr(read)] {
       if (!long_reads_.empty() && long_reads_.front() == weak.lock()) StartLongRead();
@@ -302,7 +304,7 @@ void KeyReader::OnLongReadDone(const Status& status) {
   long_reads_.pop_front();
   if (!long_reads_.empty()) StartLongRead();
   if (status.ok() && body.ok()) {
-    read->done(Answer{read->header_revision, *std::move(body), {}, std::move(memory)});
+    read->done(Answer{read->header_revision, *std::move(body), times, std::move(memory)});
   } else {
     read->done(status.ok() ? body.status() : status);
   }

@@ -18,9 +18,9 @@
 #include <string>
 
 #include "base/lifetime_guard.h"
+#include "base/limits/sliced_task.h"
 #include "base/limits/working_memory.h"
 #include "base/result.h"
-#include "base/sliced_task.h"
 #include "coord/auth/types.h"
 #include "coord/query.h"
 #include "store/keyspace.h"

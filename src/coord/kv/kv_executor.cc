@@ -6,7 +6,7 @@
 
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/auth/ranges.h"
 #include "coord/errors.h"
 #include "coord/execution.h"

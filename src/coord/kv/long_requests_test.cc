@@ -2,9 +2,10 @@
 
 #include <gtest/gtest.h>
 
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/kv/range.h"
 #include "coord/machine_test_util.h"
+#include "coord/tree_reads.h"
 
 namespace quorate::coord {
 namespace {
@@ -126,6 +127,30 @@ TEST_F(LongRequestsTest, HalfAppliedDeletionIsInvisibleToReadsSnapshotsAndCrashe
   EXPECT_TRUE(KeysOf(answer).empty());
   m_.Crash();
   EXPECT_EQ(m_->StateHash(), hash);
+}
+
+TEST_F(LongRequestsTest, ApplyWaitsWhileTheKeysOfALeaseAreReadAndGoesOnBeforeTheNextRead) {
+  ASSERT_TRUE(m_.Apply(LeaseGrantRequest{1, 1'000}).status.ok());
+  for (int i = 0; i < kManyKeys; ++i) m_.Put(Numbered("k", i), "v", 1);
+  consensus::Entry entry;
+  entry.index = m_->applied().Next();
+  entry.kind = consensus::EntryKind::kCommand;
+  entry.payload = Bytes(EncodeCommand({{}, DeleteRangeRequest{"k0", ""}}));
+
+  std::vector<std::size_t> key_counts;
+  for (int read = 0; read < 2; ++read) {
+    m_->tree_reads().Run([&] { key_counts.push_back(m_->Lease(1, /*with_keys=*/true)->keys.size()); },
+                         [](const Status& status) { EXPECT_TRUE(status.ok()); });
+  }
+  EXPECT_FALSE(m_->Prepare(entry, [&] {
+    m_.executor().Post([&] {
+      ASSERT_TRUE(m_->Prepare(entry, [] {}));
+      m_->Apply(entry);
+    });
+  }));
+  m_.Settle();
+
+  EXPECT_EQ(key_counts, (std::vector<std::size_t>{kManyKeys, kManyKeys - 1}));
 }
 
 TEST_F(LongRequestsTest, WatchGetsALargeRevisionWholeOrIsCancelledIfThatCannotFit) {

@@ -9,9 +9,9 @@
 #include <optional>
 
 #include "base/lifetime_guard.h"
+#include "base/limits/sliced_task.h"
 #include "base/limits/working_memory.h"
 #include "base/result.h"
-#include "base/sliced_task.h"
 #include "store/keyspace.h"
 
 namespace quorate::coord {
@@ -39,6 +39,7 @@ class SlicedRead final : private store::LongRead {
 
   const std::shared_ptr<store::ReadSet>& reads() const { return reads_; }
   bool lacked_memory() const { return lacked_memory_; }
+  std::uint64_t estimated_work_ns() const { return task_ ? task_->total_work() * kNsPerWork : 0; }
 
  private:
   bool MayContinue(std::uint64_t working_bytes) override;

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "base/hex.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/execution.h"
 #include "coord/plan.h"
 #include "coord/txn/participant.h"

@@ -14,20 +14,24 @@ namespace quorate::coord {
 struct Execution;
 class KeyAccesses;
 
-using SessionKinds =
-    Kinds<Kind<LeaseGrantRequest, LeaseGrantResponse,
-               KindRules{.number = 5, .auth_rule = AuthRule::kAuthenticated, .blocked_by_corrupt_alarm = true}>,
-          Kind<LeaseRevokeRequest, LeaseRevokeResponse,
-               KindRules{.number = 6, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
-          Kind<LeaseRenewRequest, LeaseRenewResponse, KindRules{.number = 7, .auth_rule = AuthRule::kKeyPermission}>,
-          Kind<ExpireRequest, ExpireResponse, KindRules{.number = 8, .auth_rule = AuthRule::kInternal}>,
-          Kind<AdvanceTime, AdvanceTimeResponse, KindRules{.number = 9, .auth_rule = AuthRule::kInternal}>,
-          Kind<OpenSessionRequest, OpenSessionResponse,
-               KindRules{.number = 18, .auth_rule = AuthRule::kAuthenticated, .level = kSessionsLevel}>,
-          Kind<CloseSessionRequest, CloseSessionResponse,
-               KindRules{.number = 19, .auth_rule = AuthRule::kKeyPermission, .level = kSessionsLevel}>,
-          Kind<RenewSessionsRequest, RenewSessionsResponse,
-               KindRules{.number = 20, .auth_rule = AuthRule::kInternal, .level = kSessionsLevel}>>;
+using SessionKinds = Kinds<
+    Kind<LeaseGrantRequest, LeaseGrantResponse,
+         KindRules{.number = 5,
+                   .auth_rule = AuthRule::kAuthenticated,
+                   .blocked_by_corrupt_alarm = true,
+                   .opens_session = true}>,
+    Kind<LeaseRevokeRequest, LeaseRevokeResponse,
+         KindRules{.number = 6, .auth_rule = AuthRule::kKeyPermission, .blocked_by_corrupt_alarm = true}>,
+    Kind<LeaseRenewRequest, LeaseRenewResponse, KindRules{.number = 7, .auth_rule = AuthRule::kKeyPermission}>,
+    Kind<ExpireRequest, ExpireResponse, KindRules{.number = 8, .auth_rule = AuthRule::kInternal}>,
+    Kind<AdvanceTime, AdvanceTimeResponse, KindRules{.number = 9, .auth_rule = AuthRule::kInternal}>,
+    Kind<OpenSessionRequest, OpenSessionResponse,
+         KindRules{
+             .number = 18, .auth_rule = AuthRule::kAuthenticated, .level = kSessionsLevel, .opens_session = true}>,
+    Kind<CloseSessionRequest, CloseSessionResponse,
+         KindRules{.number = 19, .auth_rule = AuthRule::kKeyPermission, .level = kSessionsLevel}>,
+    Kind<RenewSessionsRequest, RenewSessionsResponse,
+         KindRules{.number = 20, .auth_rule = AuthRule::kInternal, .level = kSessionsLevel}>>;
 
 template <>
 inline constexpr auto kFields<LeaseGrantRequest> = std::tuple(&LeaseGrantRequest::id, &LeaseGrantRequest::ttl);

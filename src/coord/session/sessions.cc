@@ -5,7 +5,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/codec.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 
@@ -277,7 +277,11 @@ std::optional<LeaseInfo> Sessions::Find(std::int64_t lease, bool with_keys, std:
     info.remaining_ttl = static_cast<std::int64_t>((session.deadline_ns - now_ns) / kSecond);
   }
   if (with_keys) {
-    for (const Owners::iterator owner : session.keys) info.keys.push_back(owner->first);
+    info.keys.reserve(session.keys.size());
+    for (const Owners::iterator owner : session.keys) {
+      SlicedTask::CountWork(kCopyWork);
+      info.keys.push_back(owner->first);
+    }
   }
   return info;
 }

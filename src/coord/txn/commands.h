@@ -58,7 +58,8 @@ using TransactionKinds =
                KindRules{.number = 70,
                          .auth_rule = AuthRule::kAuthenticated,
                          .level = kTransactionsLevel,
-                         .blocked_by_corrupt_alarm = true}>,
+                         .blocked_by_corrupt_alarm = true,
+                         .refusal = RefusalStyle::kUnlessRetry}>,
           InternalKind<ApplyPartActions, 71>, InternalKind<ForgetOutcomes, 72>, InternalKind<SetPrepareGate, 73>>;
 
 template <>

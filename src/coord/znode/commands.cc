@@ -5,7 +5,7 @@
 
 #include "base/bug.h"
 #include "base/hex.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/errors.h"
 #include "coord/znode/paths.h"
 #include "coord/znode/periodic_tasks.h"

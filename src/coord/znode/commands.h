@@ -16,13 +16,16 @@ struct Execution;
 template <class Body, class Response, std::uint8_t kNumber, AuthRule kAuthRule = AuthRule::kInternal>
 using ZnodeKind = Kind<Body, Response, KindRules{.number = kNumber, .auth_rule = kAuthRule, .level = kZnodesLevel}>;
 
-using ZnodeKinds = Kinds<
-    Kind<WriteZnodes, ZnodesWritten,
-         KindRules{
-             .number = 80, .auth_rule = AuthRule::kInternal, .level = kZnodesLevel, .blocked_by_corrupt_alarm = true}>,
-    ZnodeKind<OpenZnodeSession, ZnodeSessionAttached, 81>, ZnodeKind<AttachZnodeSession, ZnodeSessionAttached, 82>,
-    ZnodeKind<ReapZnodes, ZnodesChanged, 83>, ZnodeKind<SetZnodeConfig, ZnodesChanged, 84>,
-    ZnodeKind<ImportZnodes, ZnodesChanged, 85, AuthRule::kAdmin>>;
+using ZnodeKinds =
+    Kinds<Kind<WriteZnodes, ZnodesWritten,
+               KindRules{.number = 80,
+                         .auth_rule = AuthRule::kInternal,
+                         .level = kZnodesLevel,
+                         .blocked_by_corrupt_alarm = true,
+                         .refusal = RefusalStyle::kInSessionOrder}>,
+          ZnodeKind<OpenZnodeSession, ZnodeSessionAttached, 81>,
+          ZnodeKind<AttachZnodeSession, ZnodeSessionAttached, 82>, ZnodeKind<ReapZnodes, ZnodesChanged, 83>,
+          ZnodeKind<SetZnodeConfig, ZnodesChanged, 84>, ZnodeKind<ImportZnodes, ZnodesChanged, 85, AuthRule::kAdmin>>;
 
 template <>
 inline constexpr auto kFields<AclId> = std::tuple(&AclId::scheme, &AclId::id);

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/bug.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/state.h"
 
 namespace quorate::coord {

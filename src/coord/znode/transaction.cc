@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "base/bug.h"
+#include "base/limits/sliced_task.h"
 #include "base/quantities.h"
-#include "base/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/znode/czxid_check.h"
 #include "coord/znode/paths.h"

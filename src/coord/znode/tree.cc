@@ -4,7 +4,7 @@
 #include <ranges>
 
 #include "base/bug.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "coord/znode/paths.h"
 
 namespace quorate::coord {

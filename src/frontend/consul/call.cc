@@ -456,6 +456,24 @@ Status Call::RenderJson(Renderer render, RenderQueue queue, OutputHandler then) 
   return Render(indented, queue, std::move(then));
 }
 
+Status Call::WalkInSlices(std::function<void(const Store&)> walk, std::function<Status(Call&)> then) {
+  if (!std::exchange(has_turn_, false)) {
+    AwaitTurn(RenderQueue::kPlain, &Call::RunHandler);
+    return {};
+  }
+
+  const Index acl_index = IndexOf(store(), TopicOf(TopicKind::kAcls));
+  api.long_reads().Walk(std::move(walk), BindCallback([acl_index, then = std::move(then)](Call& call) {
+                          // The walk may have had to wait, and the rights must not be older than what it has read.
+                          const bool has_current_rights = IndexOf(call.store(), TopicOf(TopicKind::kAcls)) == acl_index;
+                          call.has_turn_ = true;
+                          Status status = has_current_rights ? then(call) : call.RunHandler();
+                          call.has_turn_ = false;
+                          return status;
+                        }));
+  return {};
+}
+
 Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
   if (!std::exchange(has_turn_, false)) {
     Output out(kLoopBudget);

@@ -89,6 +89,9 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   Status SendJson(Output& out, int status = 200);
   Status Send(int status, const char* type = "", std::string body = {});
 
+  // Runs `walk` over many records in slices, and then `then` on the same state. `walk` must not use the Call. The
+  // handler may instead run again from the start.
+  Status WalkInSlices(std::function<void(const Store&)> walk, std::function<Status(Call&)> then);
   // Runs `render`, in the background if it is expensive (long_reads.h), and passes its output to `then`. If the call
   // has not proposed a write, the handler may instead run again from the start.
   Status Render(Renderer render, RenderQueue queue, OutputHandler then);
@@ -97,8 +100,8 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   static Status SendRenderedJson(Call& call, Output& out) { return call.Send(200, kJsonType, out.Take()); }
   // Responds with a JSON array, calling `write_item(out, item)` for each item. `write_item` must follow the rules for a
   // Renderer.
-  template <class Item, class ItemWriter>
-  Status RenderArray(std::vector<Item> items, ItemWriter write_item) {
+  template <class Items, class ItemWriter>
+  Status RenderArray(Items items, ItemWriter write_item) {
     return RenderJson([items = std::move(items), write_item = std::move(write_item)](Output& out) {
       out.Array();
       for (auto item = items.begin(); item != items.end() && !out.full(); ++item) write_item(out, *item);

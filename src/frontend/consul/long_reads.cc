@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "coord/consul/store.h"
+#include "coord/tree_reads.h"
 
 namespace quorate::frontend::consul {
 
@@ -61,6 +62,17 @@ void LongReads::Start(RenderQueue queue, Renderer render, std::shared_ptr<const 
           done(status, *out);
         });
   });
+}
+
+void LongReads::Walk(std::function<void(const Store&)> walk, std::function<void(const Status&)> done) {
+  StateOf(RenderQueue::kPlain).running = true;
+  group_.feed.tree_reads().Run([&feed = group_.feed, walk = std::move(walk)] { walk(feed.store()); },
+                               [path = return_path_, done = std::move(done)](const Status& status) {
+                                 if (path->owner == nullptr) return;
+                                 path->owner->StateOf(RenderQueue::kPlain).running = false;
+                                 path->owner->ScheduleNext(RenderQueue::kPlain);
+                                 done(status);
+                               });
 }
 
 }  // namespace quorate::frontend::consul

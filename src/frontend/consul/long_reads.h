@@ -41,6 +41,9 @@ class LongReads {
   // Runs `render` in the background, and then calls `done`. Setting `*cancelled` stops the renderer early.
   // REQUIRES that the queue is idle, or that it is the caller's turn.
   void Start(RenderQueue queue, Renderer render, std::shared_ptr<const std::atomic<bool>> cancelled, Done done);
+  // Runs `walk` in slices (coord/tree_reads.h), for a handler that would take too long to collect its pointers. It is
+  // still the caller's turn during `done`. REQUIRES that it is the caller's turn in the plain queue.
+  void Walk(std::function<void(const Store&)> walk, std::function<void(const Status&)> done);
 
  private:
   struct QueueState {

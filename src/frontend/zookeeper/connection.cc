@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/bug.h"
-#include "base/sliced_task.h"
+#include "base/limits/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/errors.h"
 #include "coord/znode/acls.h"
@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::size_t kOutputFullBytes = 256 << 10;  // No request is taken while this much output is unsent.
 constexpr std::size_t kUnreadEventBytesMax = 64 << 20;
+constexpr std::size_t kUnsharedOutputBytesMax = 2 << 10;  // Beyond it, notifications are shared with other watchers.
 constexpr std::size_t kRetainedBufferBytes = 512;
 constexpr std::size_t kQueuedMax = 1'024;
 constexpr std::size_t kQueuedReadsMax = 64;           // Reads between writes are answered even if the output is full.
@@ -28,6 +29,14 @@ constexpr std::int32_t kSyncConnected = 3;
 constexpr std::size_t kSpareOutputBytesMax = 4 << 20;
 // The four-letter words whose responses grow with the number of connections, watches or ephemerals.
 constexpr std::array<std::string_view, 5> kListingWords = {"cons", "dump", "stat", "wchc", "wchp"};
+
+void AppendNotification(const coord::ZnodeEvent& event, std::string* output) {
+  JuteWriter out(output);
+  const std::size_t frame = out.ReserveInt();
+  out.Int(kEventXid).Long(event.zxid).Int(Code::kOk);
+  out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
+  out.PatchLength(frame);
+}
 
 void ClearAndShrink(std::string* buffer) {
   buffer->clear();
@@ -138,7 +147,7 @@ bool Connection::HandleFrame(std::string_view frame) {
 }
 
 bool Connection::IsOutputFull() const {
-  return output().size() >= kOutputFullBytes;
+  return unsent_bytes() >= kOutputFullBytes;
 }
 
 bool Connection::HandleRequest(const Request& request, JuteReader in) {
@@ -253,7 +262,7 @@ void Connection::CloseAfterFailedWrite(const Status& status) {
 void Connection::ServeQueuedReads() {
   while (!queue_.empty() && queue_.front().sequence == 0) {
     const bool write_follows = queued_reads_ < queue_.size();
-    if (write_follows && output().size() > service_.options_.response_bytes_max)
+    if (write_follows && unsent_bytes() > service_.options_.response_bytes_max)
       return CloseForLimit(Limit::kUnreadResponses, "it sends requests faster than it reads the responses");
     QueuedRequest read = Dequeue();
     if (write_follows) {
@@ -337,15 +346,26 @@ bool Connection::ServeRead(const Request& request, std::string_view body, bool m
   return true;
 }
 
-void Connection::OnEvent(const coord::ZnodeEvent& event) {
+void Connection::OnEvent(const coord::ZnodeEvent& event, OutputSlice* shared) {
   if (event.acl != nullptr && !event.acl->Allows(identity_.caller(), coord::AclEntry::kRead)) return;
-  JuteWriter out(&output_);
-  const std::size_t frame = out.ReserveInt();
-  out.Int(kEventXid).Long(event.zxid).Int(Code::kOk);
-  out.Int(static_cast<std::int32_t>(event.type)).Int(kSyncConnected).Buffer(event.path);
-  EndFrame(frame);
-  client_.CountEvent(event.path, output_.size() - frame);
-  unread_event_bytes_ = std::min(output().size(), unread_event_bytes_ + output_.size() - frame);
+
+  const std::size_t unsent_before = unsent_bytes();
+  if (shared == nullptr || (notifications_.empty() && unsent_before < kUnsharedOutputBytesMax)) {
+    AppendNotification(event, &output_);
+  } else {
+    if (shared->block == nullptr) {
+      std::string notification;
+      AppendNotification(event, &notification);
+      *shared = service_.shared_notifications_.Add(notification);
+    }
+    if (!output_.empty()) notifications_.AddOwn(std::exchange(output_, {}), std::exchange(sent_bytes_, 0));
+    notifications_.AddShared(*shared);
+  }
+  OnFrameAdded();
+
+  const std::size_t bytes = unsent_bytes() - unsent_before;
+  client_.CountEvent(event.path, bytes);
+  unread_event_bytes_ = std::min(unsent_bytes(), unread_event_bytes_ + bytes);
   if (unread_event_bytes_ > kUnreadEventBytesMax) CloseForLimit(Limit::kUnreadResponses, "it does not read its events");
 }
 
@@ -390,6 +410,10 @@ void Connection::EndReply(const Request& request, std::size_t frame, Code code) 
 
 void Connection::EndFrame(std::size_t frame) {
   JuteWriter(&output_).PatchLength(frame);
+  OnFrameAdded();
+}
+
+void Connection::OnFrameAdded() {
   ++traffic_.sent;
   ++service_.traffic_.sent;
   UpdateBufferAccounting();
@@ -399,7 +423,11 @@ void Connection::EndFrame(std::size_t frame) {
 // A client that is reading a long response counts as alive, even though its pings are not being processed.
 void Connection::OnSent(std::size_t bytes) {
   if (dropped() || bytes == 0) return;
-  sent_bytes_ += bytes;
+  if (notifications_.empty()) {
+    sent_bytes_ += bytes;
+  } else {
+    notifications_.OnSent(bytes);
+  }
   output_progress_tick_ = service_.ticks_;
   if (sent_bytes_ >= output_.size() / 2) output_.erase(0, std::exchange(sent_bytes_, 0));
   if (output_.empty()) ClearAndShrink(&output_);
@@ -417,7 +445,7 @@ void Connection::KeepAlive() {
 }
 
 void Connection::UpdateBufferAccounting() {
-  const std::uint64_t output_bytes = output_.empty() ? 0 : output_.capacity();
+  const std::uint64_t output_bytes = (output_.empty() ? 0 : output_.capacity()) + notifications_.own_bytes();
   if (output_bytes_ == 0 && output_bytes != 0) output_progress_tick_ = service_.ticks_;
   service_.read_scheduler_.OnOutputChanged(std::exchange(output_bytes_, output_bytes), output_bytes);
   const std::uint64_t bytes = (input_.empty() ? 0 : input_.capacity()) + output_bytes;
@@ -449,6 +477,7 @@ void Connection::Drop() {
   Close();
   state_ = State::kDropped;
   sent_bytes_ = 0;
+  notifications_ = {};
   ClearAndShrink(&input_);
   ClearAndShrink(&output_);
   UpdateBufferAccounting();

@@ -25,6 +25,7 @@
 #include "coord/znode/feed.h"
 #include "env/executor.h"
 #include "frontend/zookeeper/identity.h"
+#include "frontend/zookeeper/notification_queue.h"
 #include "frontend/zookeeper/session_deadline.h"
 #include "frontend/zookeeper/traffic_stats.h"
 #include "frontend/zookeeper/watches.h"
@@ -43,7 +44,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void Receive(std::string_view bytes);
   void ProcessPendingInput() { Receive({}); }  // Retries the input that had to wait.
   bool wants_input() const { return (!stalled_ || ReadsBehindBacklog()) && (!draining_ || closed()); }
-  std::string_view output() const { return std::string_view(output_).substr(sent_bytes_); }
+  // Returns the next bytes to send. More may follow once they are sent.
+  std::string_view output() const {
+    return notifications_.empty() ? std::string_view(output_).substr(sent_bytes_) : notifications_.front();
+  }
   // Reports that the first `bytes` of output() have been sent.
   void OnSent(std::size_t bytes);
   // Stops processing requests, but does not end the session. The owner should still send the remaining output. A
@@ -69,7 +73,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   requests::Client& client() { return client_; }
 
   // ---- For the Service
-  void OnEvent(const coord::ZnodeEvent& event);
+  // If `shared` is given, a connection that is behind uses the notification there, and stores it first if it is empty.
+  void OnEvent(const coord::ZnodeEvent& event, OutputSlice* shared = nullptr);
   void OnApplied(std::uint64_t sequence, const coord::CommandOutcome& outcome);
   void OnRenewed(std::uint64_t proposed_ns) { deadline_.OnRenewed(proposed_ns); }
   void Wake() { wake_(); }
@@ -81,7 +86,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Returns true if a connection with no attached session has been idle for too long. Other connections are closed at
   // their SessionDeadline.
   bool IsTimedOut(std::uint64_t now_ns) const;
-  std::uint64_t buffered_bytes() const { return buffered_bytes_; }
+  std::uint64_t buffered_bytes() const { return buffered_bytes_ + notifications_.shared_bytes_max(); }
 
   ConnectionId id() const { return id_; }
   const std::string& peer() const { return peer_; }
@@ -124,6 +129,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool HandleFourLetterWord(std::string_view input);
   bool HandleFrame(std::string_view frame);
   bool IsOutputFull() const;
+  std::size_t unsent_bytes() const { return notifications_.unsent_bytes() + output_.size() - sent_bytes_; }
   bool HandleRequest(const Request& request, JuteReader in);
   bool HandleRead(const Request& request, std::string_view body);
   bool HandleWrite(const Request& request, std::string_view body);
@@ -152,6 +158,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::size_t BeginReply(const Request& request);
   void EndReply(const Request& request, std::size_t frame, Code code);
   void EndFrame(std::size_t frame);
+  void OnFrameAdded();
   void UpdateBufferAccounting();
 
   // Admission and accounting, in connection_admission.cc.
@@ -219,6 +226,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::list<QueuedRequest> queue_;  // The first entry is always a write.
   std::size_t queued_reads_ = 0;
   std::string input_, output_;
+  NotificationQueue notifications_;     // Sent before output_.
   std::size_t scanned_bytes_ = 0;       // The part of input_ that has been searched for pings.
   std::size_t sent_bytes_ = 0;          // The part of output_ that has been sent.
   std::size_t unread_event_bytes_ = 0;  // An upper bound on the event bytes in output().

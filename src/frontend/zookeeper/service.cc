@@ -90,8 +90,9 @@ std::size_t Service::OnEvent(const coord::ZnodeEvent& event) {
     watches_.children.Fire(event.path, &watchers);
   std::sort(watchers.begin(), watchers.end());
   watchers.erase(std::unique(watchers.begin(), watchers.end()), watchers.end());
+  OutputSlice shared;
   for (const ConnectionId id : watchers) {
-    if (const auto connection = FindConnection(id)) connection->OnEvent(event);
+    if (const auto connection = FindConnection(id)) connection->OnEvent(event, watchers.size() > 1 ? &shared : nullptr);
     EnforceMemoryLimits();
   }
   return watchers.size();
@@ -218,7 +219,7 @@ void Service::DropLargest(Limit limit, Measure measure, const char* reason) {
 }
 
 void Service::EnforceMemoryLimits() {
-  while (buffered_bytes_ > options_.buffered_bytes_max) {
+  while (!connections_.empty() && buffered_bytes_ + shared_notifications_.bytes() > options_.buffered_bytes_max) {
     DropLargest(
         Limit::kUnreadResponses, [](const Connection& candidate) { return candidate.buffered_bytes(); },
         "client buffers exceed the memory limit, and this connection uses the most");
@@ -243,7 +244,7 @@ Accounts Service::accounts() const {
   return {{"addresses with connections", connections_per_address_.size()},
           {"attached sessions", by_session_.size()},
           {"bytes of watches", watches_.data.bytes() + watches_.children.bytes()},
-          {"buffered bytes", buffered_bytes_},
+          {"buffered bytes", buffered_bytes_ + shared_notifications_.bytes()},
           {"bytes of writes in flight", inflight_write_bytes_},
           {"who wait to write", waiting_to_write_.size()},
           {"long reads that wait", read_scheduler_.waiting().size()}};

@@ -96,6 +96,7 @@ class Service final : private coord::ZnodeListener {
   CountByAddress connections_per_address_, sessions_per_address_;
   std::map<SessionId, std::string> session_addresses_;
   Watches watches_;
+  SharedNotifications shared_notifications_;
   std::uint64_t buffered_bytes_ = 0, inflight_write_bytes_ = 0;
   absl::btree_set<ConnectionId> waiting_to_write_;
   absl::btree_set<ConnectionId> waiting_for_command_;

@@ -21,6 +21,8 @@ void PutPeerStatus(const PeerStatus& status, Writer& out) {
   PutDiskNotice(status.disk, out);
   out.PutBool(status.lacks_memory);
   out.PutBool(status.lacks_disk_space);
+  out.PutVarint(status.memory_share_bytes);
+  out.PutVarint(status.disk_share_bytes);
 }
 
 std::optional<PeerStatus> DecodePeerStatus(std::string_view bytes) {
@@ -31,6 +33,8 @@ std::optional<PeerStatus> DecodePeerStatus(std::string_view bytes) {
   status.disk = GetDiskNotice(in);
   status.lacks_memory = in.GetBool();
   status.lacks_disk_space = in.GetBool();
+  status.memory_share_bytes = in.GetVarint();
+  status.disk_share_bytes = in.GetVarint();
 
   if (!in.ok()) return std::nullopt;
   return status;

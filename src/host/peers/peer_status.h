@@ -16,6 +16,9 @@ struct NodeCapacity {
   bool is_reachable = false;
   bool lacks_memory = false;
   bool lacks_disk_space = false;
+  // While the node lacks a resource, a space that uses less of it than this may still grow. See SpaceShareBytes.
+  std::uint64_t memory_share_bytes = 0;
+  std::uint64_t disk_share_bytes = 0;
 
   bool is_full() const { return lacks_memory || lacks_disk_space; }
   friend bool operator==(const NodeCapacity&, const NodeCapacity&) = default;
@@ -38,6 +41,8 @@ struct PeerStatus {
   DiskNotice disk;
   bool lacks_memory = false;
   bool lacks_disk_space = false;
+  std::uint64_t memory_share_bytes = 0;
+  std::uint64_t disk_share_bytes = 0;
 
   friend bool operator==(const PeerStatus&, const PeerStatus&) = default;
 };

@@ -95,6 +95,8 @@ PeerStatus PeerTable::OwnStatus() const {
   status.disk = own_disk_;
   status.lacks_memory = own_capacity_.lacks_memory;
   status.lacks_disk_space = own_capacity_.lacks_disk_space;
+  status.memory_share_bytes = own_capacity_.memory_share_bytes;
+  status.disk_share_bytes = own_capacity_.disk_share_bytes;
   return status;
 }
 

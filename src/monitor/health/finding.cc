@@ -17,7 +17,7 @@ const std::vector<std::string>& CheckNames() {
       "quorum",     "split",     "alarm",     "replaced",    "member-down", "unreachable",  "slow-disk",
       "behind",     "room",      "quota",     "compaction",  "spaces",      "transactions", "descriptors",
       "clocks",     "versions",  "one-place", "even-voters", "backup",      "access",       "check-networks",
-      "round-trip", "zones",     "limits",    "journal",     "settings",    "agents"};
+      "round-trip", "zones",     "limits",    "cpu",         "journal",     "settings",     "agents"};
   return names;
 }
 

@@ -55,6 +55,7 @@ enum class Check : std::uint8_t {
   kRoundTrip,
   kZones,
   kLimits,
+  kCpu,
   kJournal,
   kSettings,
   kAgents,

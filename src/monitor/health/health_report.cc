@@ -144,6 +144,18 @@ void ForEachField(Is<Refusals> auto& record, auto visit) {
   visit("count", record.count);
 }
 
+void ForEachResourceField(Is<HealthReport> auto& record, auto visit) {
+  visit("disk", record.disk);
+  visit("disk_full", record.disk_full);
+  visit("disk_reserve_reached", record.disk_reserve_reached);
+  visit("memory", record.memory);
+  visit("refuses_growth", record.refuses_growth);
+  visit("syncs", record.syncs);
+  visit("sync_mean_us", record.sync_mean_us);
+  visit("sync_waits_ms", record.sync_in_flight_ms);
+  visit("degradation", record.degradation);
+}
+
 void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("cluster", record.cluster);
   visit("id", record.id);
@@ -186,18 +198,11 @@ void ForEachField(Is<HealthReport> auto& record, auto visit) {
   visit("old_site", record.old_site);
   visit("refusals", record.refusals);
   visit("journal_bytes", record.journal_bytes);
+  visit("busiest_thread_percent", record.busiest_thread_percent);
   visit("journal_dropped", record.journal_dropped);
   visit("journal_problem", record.journal_problem);
   visit("backup_ms", record.backup_ms);
-  visit("disk", record.disk);
-  visit("disk_full", record.disk_full);
-  visit("disk_reserve_reached", record.disk_reserve_reached);
-  visit("memory", record.memory);
-  visit("refuses_growth", record.refuses_growth);
-  visit("syncs", record.syncs);
-  visit("sync_mean_us", record.sync_mean_us);
-  visit("sync_waits_ms", record.sync_in_flight_ms);
-  visit("degradation", record.degradation);
+  ForEachResourceField(record, visit);
   visit("log_was_cut", record.log_was_cut);
   visit("set_aside", record.archive_folder);
   visit("open_files_max", record.open_files_max);

@@ -65,7 +65,7 @@ struct DiskSpace {
 
 struct MemoryConsumer {
   std::string space;
-  std::string model;  // "etcd", "zookeeper" or "consul".
+  std::string model;  // See CapacityMonitor::Consumer.
   std::int64_t bytes = 0;
 };
 
@@ -190,6 +190,7 @@ struct HealthReport {
   bool disk_full = false;             // Writes are refused.
   bool disk_reserve_reached = false;  // Only the reserve for deletions and compaction is left.
   Memory memory;
+  std::int64_t busiest_thread_percent = 0;  // Of the last second.
   bool refuses_growth = false;  // In `default`, because no majority of its voters has memory and disk space left.
   std::int64_t syncs = 0;       // Log syncs in the last minute.
   std::int64_t sync_mean_us = 0;

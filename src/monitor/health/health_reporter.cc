@@ -232,8 +232,11 @@ HealthReport HealthReporter::LocalReport() const {
     report.sync_mean_us =
         static_cast<std::int64_t>((syncs_.back().seconds - syncs_.front().seconds) * 1e6) / report.syncs;
   }
-  for (const ThreadCounters::Thread& thread : sources_.reactors.threads())
+  for (const ThreadCounters::Thread& thread : sources_.reactors.threads()) {
     report.connections += thread.metrics.connections_open;
+    report.busiest_thread_percent =
+        std::max(report.busiest_thread_percent, static_cast<std::int64_t>(100 * thread.utilization));
+  }
   report.old_site = sources_.old_site();
   report.refusals = RecentRefusals();
   report.access = sources_.access;

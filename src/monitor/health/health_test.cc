@@ -56,6 +56,8 @@ TEST_F(DiagnosisTest, EachCheckFiresAtItsDocumentedLimit) {
   EXPECT_EQ(FindingsPastLimit(n2.disk.free_bytes, 512 << 20, 15 << 20), "critical disk-full n2");
   n2.memory.threshold_bytes = 1'000;
   EXPECT_EQ(FindingsPastLimit(n2.memory.used_bytes, 899, 900), "warning memory n2");
+  n2.uptime_seconds = 60;
+  EXPECT_EQ(FindingsPastLimit(n2.busiest_thread_percent, 89, 90), "note cpu n2");
   EXPECT_EQ(FindingsPastLimit(n2.open_files_max, 4096, 4095), "warning descriptors n2");
   EXPECT_EQ(FindingsPastLimit(n2.connections, 799, 800), "warning descriptors n2");
   EXPECT_EQ(FindingsPastLimit(n2.connections, 799, 1000), "critical descriptors n2");

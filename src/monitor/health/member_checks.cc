@@ -37,6 +37,9 @@ std::string DescribeConsumer(const MemoryConsumer& consumer) {
   const char* data = "etcd's key names and history";
   if (consumer.model == "zookeeper") data = "znodes";
   if (consumer.model == "consul") data = "Consul's data";
+  if (consumer.model == "sessions") data = "leases and sessions";
+  if (consumer.model == "watches") data = "watches";
+  if (consumer.model == "requests") data = "large requests";
   return Concat(FormatBytes(consumer.bytes), ": ", data, " in ",
                 consumer.space.empty() ? "a space that the status page names" : "space " + consumer.space);
 }
@@ -58,6 +61,20 @@ void CheckMemory(const HealthReport& member, Findings* out) {
                    CompactAfterDeletionRemedy()}};
   for (const MemoryConsumer& consumer : memory.consumers) finding.details.push_back(DescribeConsumer(consumer));
   out->push_back(std::move(finding));
+}
+
+// It is only a note, because one second says little.
+void CheckCpu(const HealthReport& member, Findings* out) {
+  constexpr std::int64_t kBusyPercent = 90;
+  constexpr std::int64_t kStartSeconds = 10;  // A start keeps the main thread busy.
+  if (member.busiest_thread_percent < kBusyPercent || member.uptime_seconds < kStartSeconds) return;
+
+  out->push_back(
+      {Severity::kNote,
+       Check::kCpu,
+       member.name,
+       Concat("a thread of ", member.name, " is at its CPU limit"),
+       {{"If that lasts, limit the busiest callers. To see them", "quorate top --sort-by cpu_microseconds"}}});
 }
 
 Remedy RemedyFor(coord::ServingState state) {
@@ -286,6 +303,7 @@ void CheckRefusals(const HealthReport& member, Findings* out) {
 void CheckMember(const HealthReport& member, Findings* out) {
   CheckDiskSpace(member, out);
   CheckMemory(member, out);
+  CheckCpu(member, out);
   CheckServingState(member, out);
   CheckDegraded(member, out);
   CheckSyncLatencyAndLag(member, out);

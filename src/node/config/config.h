@@ -279,6 +279,7 @@ struct ServeConfig {
   std::size_t max_learners = 1;
   bool strict_reconfig_check = true;
   bool memory_guard = true;
+  std::uint64_t memory_limit_bytes = UINT64_MAX;  // Of the process at its start. It sizes the clients' buffers.
   std::string zone;  // This and `role` only seed the cluster's table (server/services/site_seeder.h).
   coord::NodeRole role = coord::NodeRole::kRegular;
   StalenessBounds max_staleness;

@@ -103,9 +103,17 @@ class ZnodeCall : public std::enable_shared_from_this<ZnodeCall> {
   void Read(ReadMethod method) {
     source_.backend->ReadBarrier({}, [self = shared_from_this(), method](const Status& barrier) {
       if (!barrier.ok()) return self->done_(barrier);
-      const coord::ZnodeFeed* feed = self->source_.feed();
-      self->done_(feed == nullptr ? ReplicaMoved() : ((*self).*method)(*feed));
+      self->ReadBetweenCommands(method);
     });
+  }
+
+  void ReadBetweenCommands(ReadMethod method) {
+    const coord::ZnodeFeed* feed = source_.feed();
+    if (feed != nullptr && feed->is_applying_long_command()) {
+      feed->AfterLongCommand([self = shared_from_this(), method] { self->ReadBetweenCommands(method); });
+      return;
+    }
+    done_(feed == nullptr ? ReplicaMoved() : (this->*method)(*feed));
   }
 
   // Returns the first child of `parent` whose name is greater than `name`, if the caller may list the children.

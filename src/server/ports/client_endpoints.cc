@@ -22,11 +22,16 @@ constexpr std::size_t kEnvelopeBytes = 512 << 10;  // etcd's allowance for messa
 constexpr std::uint64_t kDrainPollNs = 5 * kMillisecond;
 
 // Returns limits that admit a request of `bytes`, even when it is sent as JSON with base64 values.
-net::ServerLimits ServerLimitsFor(std::size_t bytes) {
+net::ServerLimits ServerLimitsFor(std::size_t bytes, std::uint64_t memory_limit_bytes) {
   net::ServerLimits limits;
   limits.max_message_bytes = bytes + kEnvelopeBytes;
   limits.max_unfinished_message_bytes = std::max(limits.max_unfinished_message_bytes, 2 * limits.max_message_bytes);
   limits.http1_body_bytes = std::max(limits.http1_body_bytes, 2 * limits.max_message_bytes);
+
+  limits.total_output_bytes = BufferBytesMax(memory_limit_bytes, limits.total_output_bytes);
+  limits.connection_output_bytes = std::min(limits.connection_output_bytes, limits.total_output_bytes / 4);
+  limits.total_unfinished_message_bytes =
+      std::max(BufferBytesMax(memory_limit_bytes, limits.total_unfinished_message_bytes), limits.http1_body_bytes);
   return limits;
 }
 
@@ -47,7 +52,7 @@ Status ClientEndpoints::Bind() {
   if (config_.require_auth) {
     for (Front* front : {&fronts_.etcd, &fronts_.admin, &fronts_.probes}) front->HideNamesInMetrics();
   }
-  net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes);
+  net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes, config_.memory_limit_bytes);
   limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
   limits.connections_kept = config_.main_thread_connections;
   limits.max_streams_per_connection = config_.max_streams;
@@ -77,6 +82,7 @@ Status ClientEndpoints::Bind() {
 Status ClientEndpoints::Open(Dependencies deps) {
   deps_.emplace(std::move(deps));
   requests_.queue.SetElectionTimeout(config_.election_ns);
+  requests_.queue.SetMemoryLimit(config_.memory_limit_bytes);
   top_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), requests_);
   history_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->journal);
   traffic_settings_.emplace(deps_->spaces.calls(), config_.name, deps_->spaces.manager(), requests_.queue);
@@ -372,7 +378,8 @@ void ClientEndpoints::FillCapacity(health::HealthReport* report) const {
   constexpr std::size_t kConsumersMax = 5;
   const spaces::CapacityMonitor& capacity = deps_->spaces.manager().capacity();
   report->disk_reserve_reached = capacity.lacks_disk_space();
-  report->refuses_growth = !deps_->host.backend().growth_guard().CheckVoters(deps_->host.group().membership()).ok();
+  report->refuses_growth =
+      !deps_->host.backend().growth_guard().CheckVoters(deps_->host.group().membership(), deps_->host.machine()).ok();
 
   health::Memory& memory = report->memory;
   memory.limit_bytes = static_cast<std::int64_t>(capacity.memory().limit_bytes);

@@ -47,6 +47,10 @@ std::vector<std::string> ListDeletedFiles(const env::Disk& disk) {
   return names.ok() ? *std::move(names) : std::vector<std::string>();
 }
 
+void WarnOfMissingSnapshot(const std::string& space) {
+  LogWarn("this node keeps no snapshot of the deleted space " + space + ", because its disk is too full for one");
+}
+
 void RemoveLater(env::Disk& disk, const std::string& path) {
   disk.InBackground([&disk, path] { return disk.Exists(path) ? disk.Remove(path) : Status(); },
                     [](const Status& removed) {
@@ -91,6 +95,13 @@ void DeletedSpaces::OnTableChanged() {
 }
 
 void DeletedSpaces::Save(spaces::Replica& replica, spaces::Done done) {
+  // Deleting the space may be the only way to free the disk, so the snapshot must not stand in its way.
+  if (!manager_.capacity().HasDiskSpaceFor(replica.size_bytes())) {
+    WarnOfMissingSnapshot(replica.spec().name);
+    done(Status::Ok());
+    return;
+  }
+
   const GroupId group = replica.spec().group;
   const coord::Space* listed = manager_.context().table().Find(group);
   coord::Space row = listed != nullptr ? *listed : closing_[group];
@@ -119,21 +130,31 @@ void DeletedSpaces::SaveNext(GroupId group) {
       return chunk.ok() ? AppendChunk(disk, part, offset, *chunk) : chunk.status();
     };
     if (chunk.ok()) save.offset += chunk->bytes.size();
-    disk_.InBackground(append, lifetime_.Guard([this, group, more = chunk.ok() && !chunk->last](const Status& status) {
-      status.ok() && more ? SaveNext(group) : Finish(group, status);
-    }));
+    const bool is_read = chunk.ok();
+    disk_.InBackground(append,
+                       lifetime_.Guard([this, group, is_read, more = is_read && !chunk->last](const Status& status) {
+                         const bool is_disk_full = is_read && status.code() == StatusCode::kResourceExhausted;
+                         status.ok() && more ? SaveNext(group) : Finish(group, status, is_disk_full);
+                       }));
   });
 }
 
-void DeletedSpaces::Finish(GroupId group, const Status& status) {
+void DeletedSpaces::Finish(GroupId group, const Status& status, bool is_disk_full) {
   const PendingSave save = std::move(pending_saves_.extract(group).mapped());
   if (status.ok()) {
     LogInfo("space " + save.part.name() + " is kept for a day in " + DeletedPath(DeletedFileName(save.part)));
+    save.done(status);
+    return;
+  }
+
+  RemoveLater(disk_, UnfinishedPath(group));
+  if (is_disk_full) {
+    WarnOfMissingSnapshot(save.part.name());
+    save.done(Status::Ok());
   } else {
     LogWarn("the deleted space " + save.part.name() + " cannot be saved: " + status.message());
-    RemoveLater(disk_, UnfinishedPath(group));
+    save.done(status);
   }
-  save.done(status);
 }
 
 v1::BackupParts DeletedSpaces::List() const {

@@ -25,7 +25,8 @@ class DeletedSpaces final : private spaces::ReplicaSetObserver {
   DeletedSpaces(const DeletedSpaces&) = delete;
   DeletedSpaces& operator=(const DeletedSpaces&) = delete;
 
-  // Writes the replica's file, and calls `done` when the file is durable or the write has failed.
+  // Writes the replica's file, and calls `done` when the file is durable or the write has failed. If the disk is
+  // too full for the file, none is kept, and `done` gets OK.
   void Save(spaces::Replica& replica, spaces::Done done);
   v1::BackupParts List() const;
   Result<BackupPartStream::Chunk> Read(const v1::ReadPartRequest& request) const;
@@ -41,7 +42,7 @@ class DeletedSpaces final : private spaces::ReplicaSetObserver {
 
   void OnTableChanged() override;
   void SaveNext(GroupId group);
-  void Finish(GroupId group, const Status& status);
+  void Finish(GroupId group, const Status& status, bool is_disk_full = false);
   std::uint64_t NowMs() const;
 
   spaces::SpaceManager& manager_;

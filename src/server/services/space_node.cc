@@ -18,6 +18,7 @@ spaces::SpaceManagerOptions MakeManagerOptions(SpaceNode* node, const SpaceNode:
   spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(system_options);
   options.machine.working_memory = system_options.working_memory;
   options.machine.reads.answer_bytes_max = deps.system_group.machine().answer_bytes_max();
+  options.memory_limit_bytes = deps.config.memory_limit_bytes;
   options.cache_bytes = deps.config.memory_bytes / kSpacesCacheShare;
   options.backlog_bytes = deps.config.memory_bytes / kSpacesBacklogShare;
   options.system_cache_bytes = deps.config.memory_bytes;

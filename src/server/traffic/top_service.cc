@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <utility>
 
 #include "base/limits/log_topics.h"
@@ -59,10 +60,15 @@ void TopService::Top(const v1::TopRequest& request, const CallReply& reply) {
   for_nodes.set_rows(kTopRowsMax);
   relay_.AskAllNodes(kTop, for_nodes.SerializeAsString(), kTopReplyTimeoutNs, [request, reply](const Replies& replies) {
     requests::UsageTables tables;
+    SpaceUsageTable spaces;
     for (const std::string& message : replies.messages) {
-      if (v1::TopResponse part; part.ParseFromString(message)) MergeTopResponse(part, &tables);
+      v1::TopResponse part;
+      if (!part.ParseFromString(message)) continue;
+      MergeTopResponse(part, &tables);
+      for (const v1::SpaceUsage& usage : part.spaces()) spaces.Add(usage);
     }
     v1::TopResponse response = MakeTopResponse(tables, request);
+    spaces.AddHeaviestTo(request, &response);
     for (const std::string& member : replies.missing_members) response.add_missing_members(member);
     reply(response.SerializeAsString());
   });
@@ -132,7 +138,32 @@ void TopService::LocalTop(const v1::TopRequest& request, const CallReply& reply)
     ++tables->addresses.At({space, holder.protocol, holder.host}).leases;
   });
   VisitGates([tables, space = request.space()](requests::RequestGate& gate) { gate.AddUsage(space, tables.get()); },
-             [tables, request, reply] { reply(MakeTopResponse(*tables, request).SerializeAsString()); });
+             [this, tables, request, reply] {
+               v1::TopResponse response = MakeTopResponse(*tables, request);
+               LocalSpaceUsage(*tables, request.space()).AddHeaviestTo(request, &response);
+               reply(response.SerializeAsString());
+             });
+}
+
+SpaceUsageTable TopService::LocalSpaceUsage(const requests::UsageTables& tables, const std::string& only_space) const {
+  SpaceUsageTable spaces;
+  for (const auto& [space, memory] : manager_.capacity().MemoryBySpace()) {
+    if (!only_space.empty() && space != only_space) continue;
+    v1::SpaceUsage usage;
+    usage.set_space(space);
+    usage.set_memory_bytes(memory.total_bytes());
+    spaces.Add(usage);
+  }
+
+  // A client may name any space, and only those that exist do work.
+  for (const auto& [key, row] : tables.callers.rows()) {
+    if (row.cpu_microseconds == 0 || std::get<0>(key).empty()) continue;
+    v1::SpaceUsage usage;
+    usage.set_space(requests::EscapeText(std::get<0>(key)));
+    usage.set_cpu_microseconds(static_cast<std::uint64_t>(std::ceil(row.cpu_microseconds)));
+    spaces.Add(usage);
+  }
+  return spaces;
 }
 
 void TopService::VisitGates(const std::function<void(requests::RequestGate&)>& visit, const std::function<void()>& done,

@@ -13,6 +13,7 @@
 #include "requests/request_gate.h"
 #include "server/services/node_call_dispatcher.h"
 #include "server/services/node_relay.h"
+#include "server/traffic/usage_messages.h"
 #include "spaces/manager/space_manager.h"
 
 namespace quorate::v1 {
@@ -40,6 +41,7 @@ class TopService {
 
   // ---- This node's part
   void OnRelayedRequest(NodeRelay::MessageType type, const std::string& encoded, const CallReply& reply);
+  SpaceUsageTable LocalSpaceUsage(const requests::UsageTables& tables, const std::string& only_space) const;
   void LocalTop(const v1::TopRequest& request, const CallReply& reply);
   // Runs `visit` on the thread of each gate, one after another, and then `done` on the main thread.
   void VisitGates(const std::function<void(requests::RequestGate&)>& visit, const std::function<void()>& done,

@@ -4,6 +4,7 @@
 #include <array>
 #include <cmath>
 #include <functional>
+#include <ranges>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ constexpr auto kUsageColumns = std::to_array<UsageColumn>({
     {"errors", &Usage::errors},
     {"limited", &Usage::limited},
     {"watch_events", &Usage::watch_events},
+    {"cpu_microseconds", &Usage::cpu_microseconds},
     {"connections", &Usage::connections},
     {"watches", &Usage::watches},
     {"leases", &Usage::leases},
@@ -110,6 +112,25 @@ v1::TopResponse MakeTopResponse(requests::UsageTables& tables, const v1::TopRequ
   AddHeaviestRows(tables.addresses, order, rows, response.mutable_addresses());
   AddHeaviestRows(tables.prefixes, order, rows, response.mutable_prefixes());
   return response;
+}
+
+void SpaceUsageTable::Add(const v1::SpaceUsage& usage) {
+  v1::SpaceUsage& row = rows_[usage.space()];
+  row.set_space(usage.space());
+  row.set_memory_bytes(std::max(row.memory_bytes(), usage.memory_bytes()));
+  row.set_cpu_microseconds(row.cpu_microseconds() + usage.cpu_microseconds());
+}
+
+void SpaceUsageTable::AddHeaviestTo(const v1::TopRequest& request, v1::TopResponse* response) const {
+  auto rows = rows_ | std::views::values | std::ranges::to<std::vector>();
+  const std::ptrdiff_t count =
+      std::min<std::ptrdiff_t>(request.rows() == 0 ? kDefaultTopRows : request.rows(), std::ssize(rows));
+
+  // The first half are the busiest spaces, and the rest are the largest of the others.
+  std::ranges::stable_sort(rows, std::greater(), &v1::SpaceUsage::memory_bytes);
+  std::ranges::stable_sort(rows, std::greater(), &v1::SpaceUsage::cpu_microseconds);
+  std::ranges::stable_sort(rows.begin() + count / 2, rows.end(), std::greater(), &v1::SpaceUsage::memory_bytes);
+  response->mutable_spaces()->Add(rows.begin(), rows.begin() + count);
 }
 
 void MergeTopResponse(const v1::TopResponse& response, requests::UsageTables* tables) {

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
 
 #include "base/result.h"
 #include "quorate/traffic.pb.h"
@@ -16,5 +18,15 @@ Status ValidateTopRequest(const v1::TopRequest& request);
 v1::TopResponse MakeTopResponse(requests::UsageTables& tables, const v1::TopRequest& request);
 // Adds another node's rows.
 void MergeTopResponse(const v1::TopResponse& response, requests::UsageTables* tables);
+
+// Adds up the CPU time of each space over callers and nodes, and keeps the most memory that any node reports.
+class SpaceUsageTable {
+ public:
+  void Add(const v1::SpaceUsage& usage);
+  void AddHeaviestTo(const v1::TopRequest& request, v1::TopResponse* response) const;
+
+ private:
+  std::map<std::string, v1::SpaceUsage> rows_;
+};
 
 }  // namespace quorate::server

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/limits/capacity.h"
 #include "base/log.h"
 #include "coord/znode/leaderless.h"
 #include "frontend/zookeeper/service.h"
@@ -79,6 +80,9 @@ class PortImpl final : public Port {
     options.exists_checks_acl = options.exists_checks_acl || context_.config.require_auth;
     options.max_staleness_ns = context_.config.max_staleness.zookeeper_ns;
     options.leaderless_grace_ns = coord::ZnodeLeaderlessTimeoutNs(context_.config.election_ns);
+    // A list of children is built in one piece, so the buffers get twice the usual share.
+    options.buffered_bytes_max = 2 * BufferBytesMax(context_.config.memory_limit_bytes, options.buffered_bytes_max / 2);
+    options.watch_bytes_max = BufferBytesMax(context_.config.memory_limit_bytes, options.watch_bytes_max);
     if (options.connections_max == 0 || options.connections_max > context_.descriptors) {
       options.connections_max = context_.descriptors;
     }

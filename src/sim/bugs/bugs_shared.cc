@@ -106,6 +106,10 @@ std::vector<SeededBug> KeyspaceBugs() {
        "a start, a snapshot or a compaction takes the rows of dead records for live ones",
        "store/dead_lists.h: a dead row is hidden from every scan",
        {"recovery", "state-hash", "invariant"}},
+      {"coord_read_between_slices",
+       "a read does not wait for the end of a command that is applied in slices",
+       "coord/machine.h: between two slices, the state is half changed",
+       {"model", "invariant"}},
   };
 }
 

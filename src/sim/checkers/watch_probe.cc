@@ -77,6 +77,8 @@ void WatchProbe::EndOrBegin() {
 }
 
 void WatchProbe::Turn() {
+  if (machine_->is_applying_long_command()) return Pump();  // The revision must not be shown to a client now.
+
   for (auto& [id, watch] : watches_) {
     if (machine_->watches().Synced(watch.handle)) OnProgress(watch);
   }

@@ -1,12 +1,12 @@
 #include "sim/workloads/background.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
 
 #include "base/time_units.h"
-#include "coord/read_results.h"
 #include "sim/core/history.h"
 
 namespace quorate::sim {
@@ -111,6 +111,7 @@ coord::Compare Background::DrawCompare() {
   compare.number = static_cast<std::int64_t>(random_.Below(4));
   Member* member = Anybody();
   if (member == nullptr || compare.target == coord::Compare::Target::kVersion) return compare;
+  if (member->machine().is_applying_long_command()) return compare;
   coord::RangeRequest range;
   range.key = compare.key;
   const Result<coord::RangeResponse> found = member->machine().Range(range);
@@ -202,12 +203,13 @@ void Background::ReadTxn(Member& member) {
     for (std::uint64_t i = random_.Below(3); i > 0; --i) branch->push_back(DrawRange());
   }
   cluster_.scheduler().After(0, member.process(), [this, &member, txn] {
-    member.machine().ReadTxn(coord::Identity(), txn,
-                             coord::OnTxnResponse([this, &member, txn](const Result<coord::TxnResponse>& read) {
-                               if (!read.ok() && read.status().code() == StatusCode::kUnavailable)
-                                 return;  // the disk failed
-                               cluster_.monitor().OnReadTxn(member.id(), txn, read, member.machine().revision());
-                             }));
+    member.machine().ReadTxn(coord::Identity(), txn, [this, &member, txn](const Result<coord::Answer>& answer) {
+      if (answer.ok()) {
+        cluster_.monitor().OnReadTxn(member.id(), txn, std::get<coord::TxnResponse>(answer->body), answer->revision);
+      } else if (answer.status().code() != StatusCode::kUnavailable) {  // The disk failed, or the member stopped.
+        cluster_.monitor().OnReadTxn(member.id(), txn, answer.status(), member.machine().revision());
+      }
+    });
   });
 }
 
@@ -236,26 +238,38 @@ void Background::ReadRange(Member& asked) {
         oldest + static_cast<Revision>(random_.Below(static_cast<std::uint64_t>(machine.revision() + 2 - oldest)));
     if (random_.Chance(200)) range.revision = machine.compact_revision() + 1;
   }
-  if (random_.Chance(300)) {
+  if (random_.Chance(300) && !machine.is_applying_long_command()) {
     cluster_.monitor().OnRead(member->id(), range, machine.Range(range), machine.revision(),
                               machine.compact_revision());
     return;
   }
   cluster_.scheduler().After(0, member->process(), [this, member, range] {
-    member->machine().ReadRange(
-        coord::Identity(), range,
-        coord::OnRangeResponse([this, member, range](const Result<coord::RangeResponse>& found) {
-          if (!found.ok() && found.status().code() == StatusCode::kUnavailable) return;  // the disk failed
-          const coord::Machine& now = member->machine();
-          cluster_.monitor().OnRead(member->id(), range, found, now.revision(), now.compact_revision());
-        }));
+    const Revision compacted_before = member->machine().compact_revision();
+    member->machine().ReadRange(coord::Identity(), range,
+                                std::bind_front(&Background::OnRange, this, member, range, compacted_before));
   });
+}
+
+void Background::OnRange(Member* member, const coord::RangeRequest& range, Revision compacted_before,
+                         const Result<coord::Answer>& answer) {
+  if (answer.status().code() == StatusCode::kUnavailable) return;  // The disk failed, or the member stopped.
+
+  const coord::Machine& machine = member->machine();
+  if (!answer.ok()) {
+    cluster_.monitor().OnRead(member->id(), range, answer.status(), machine.revision(), machine.compact_revision());
+    return;
+  }
+
+  // A read that runs in slices has pinned its revision, so a compaction meanwhile does not concern it.
+  const bool was_sliced = answer->memory != nullptr;
+  cluster_.monitor().OnRead(member->id(), range, std::get<coord::RangeAnswer>(answer->body).range, answer->revision,
+                            was_sliced ? compacted_before : machine.compact_revision());
 }
 
 void Background::TendLeases() {
   const std::int64_t some = last_lease_ - static_cast<std::int64_t>(random_.Below(kLeasesKept));
   const std::uint64_t draw = random_.Below(1000);
-  if (Member* member = Anybody()) {
+  if (Member* member = Anybody(); member != nullptr && !member->machine().is_applying_long_command()) {
     const std::optional<coord::LeaseInfo> lease = member->machine().Lease(some, /*with_keys=*/true);
     if (lease) cluster_.monitor().OnLeaseInfo(member->id(), *lease, member->machine().revision());
   }

@@ -35,6 +35,8 @@ class Background {
   void ReadRange(Member& member);
   void ReadTxn(Member& member);
   void CompareHashes();
+  void OnRange(Member* member, const coord::RangeRequest& range, Revision compacted_before,
+               const Result<coord::Answer>& answer);
   void TendLeases();
   void MakeRoom();
 

@@ -6,7 +6,6 @@
 
 #include "base/time_units.h"
 #include "coord/errors.h"
-#include "coord/read_results.h"
 
 namespace quorate::sim {
 namespace {
@@ -221,17 +220,17 @@ void Collections::Read(Member& at, const std::string& name) {
         member->clock().MonotonicNs() + kTimeoutNs, [this, member, name, invoked](replica::Fate fate) {
           if (fate != replica::Fate::kApplied) return;
           member->machine().ReadRange(
-              coord::Identity(), RangeOf(name),
-              coord::OnRangeResponse([this, name, invoked](const Result<coord::RangeResponse>& found) {
-                if (!found.ok()) return;
+              coord::Identity(), RangeOf(name), [this, name, invoked](const Result<coord::Answer>& answer) {
+                if (!answer.ok()) return;
+                const coord::RangeResponse& found = std::get<coord::RangeAnswer>(answer->body).range;
                 Looking looking{invoked, cluster_.scheduler().now(), {}};
-                if (name != kSet && !found->kvs.empty()) looking.elements = Split(found->kvs[0].value.ToString());
+                if (name != kSet && !found.kvs.empty()) looking.elements = Split(found.kvs[0].value.ToString());
                 if (name == kSet) {
-                  for (const store::KeyValue& kv : found->kvs) looking.elements.push_back(kv.value.ToString());
+                  for (const store::KeyValue& kv : found.kvs) looking.elements.push_back(kv.value.ToString());
                 }
-                NoteList(name, *found);
+                NoteList(name, found);
                 histories_[name].lookings.push_back(std::move(looking));
-              }));
+              });
         });
   });
 }

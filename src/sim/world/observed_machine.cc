@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/limits/sliced_task.h"
 #include "sim/trace/recorder.h"
 
 namespace quorate::sim {
@@ -33,6 +34,9 @@ class ObservedMachine final : public replica::StateMachine {
       : member_(member), machine_(machine), monitor_(monitor), scheduler_(scheduler), keyspace_(keyspace) {}
 
   void Expect(std::span<const consensus::Entry* const> entries) override { machine_.Expect(entries); }
+  std::optional<std::uint64_t> SliceWorkFor(const consensus::Entry& entry) override {
+    return machine_.SliceWorkFor(entry);
+  }
   bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override {
     const bool prepared = machine_.Prepare(entry, ready);
     if (prepared) prepared_ = entry.index;
@@ -48,6 +52,8 @@ class ObservedMachine final : public replica::StateMachine {
     }
     const std::uint64_t read_before = machine_.stats().keyspace.blocking_reads;
     std::unique_ptr<replica::Outcome> outcome = machine_.Apply(entry);
+
+    const SlicedTask::Uninterrupted uninterrupted;  // The checkers run code that counts work.
     if (machine_.stats().keyspace.blocking_reads != read_before) {
       monitor_.Report("invariant", "member " + std::to_string(member_.value) +
                                        " reads from the disk while it applies entry " +

@@ -48,6 +48,7 @@ void CapacityMonitor::Tick() {
   if (!options_.measure_memory) return;
   ObserveMemory();
   ObserveDisk();
+  MeasureLargestSpace();
   ++ticks_;
 
   context_.router.SetOwnCapacity(OwnCapacity());
@@ -106,19 +107,24 @@ void CapacityMonitor::AdjustCaches(std::uint64_t threshold_bytes) {
   if (std::exchange(cache_percent_, percent) != percent) budget_.ScaleCaches(percent);
 }
 
+std::vector<std::pair<std::string, coord::MemoryBreakdown>> CapacityMonitor::MemoryBySpace() const {
+  std::vector<std::pair<std::string, coord::MemoryBreakdown>> spaces;
+  spaces.emplace_back(coord::kDefaultSpace, context_.system_group.machine().memory());
+  for (const auto& [group, replica] : replicas_.all()) {
+    if (const coord::Space* row = context_.table().Find(group)) spaces.emplace_back(row->name, replica->memory());
+  }
+  return spaces;
+}
+
 std::vector<CapacityMonitor::Consumer> CapacityMonitor::LargestConsumers(std::size_t count) const {
   std::vector<Consumer> consumers;
-  const auto add = [&consumers](const std::string& space, std::uint64_t index_bytes, const coord::Contents& contents) {
-    consumers.push_back({space, "etcd", index_bytes});
-    consumers.push_back({space, "zookeeper", contents.znode_bytes});
-    consumers.push_back({space, "consul", contents.consul_bytes});
-  };
-  const coord::Machine& machine = context_.system_group.machine();
-  add(std::string(coord::kDefaultSpace), machine.stats().keyspace.index_bytes, machine.contents());
-  for (const auto& [group, replica] : replicas_.all()) {
-    const Replica::Stats stats = replica->stats();
-    const coord::Space* row = context_.table().Find(group);
-    if (row != nullptr) add(row->name, stats.index_bytes, stats.contents.value_or(coord::Contents()));
+  for (const auto& [space, memory] : MemoryBySpace()) {
+    consumers.push_back({space, "etcd", memory.key_index_bytes});
+    consumers.push_back({space, "zookeeper", memory.znode_bytes});
+    consumers.push_back({space, "consul", memory.consul_bytes});
+    consumers.push_back({space, "sessions", memory.session_bytes});
+    consumers.push_back({space, "watches", memory.watch_bytes});
+    consumers.push_back({space, "requests", memory.request_bytes});
   }
 
   std::ranges::sort(consumers, std::greater(), &Consumer::bytes);
@@ -143,6 +149,7 @@ void CapacityMonitor::ObserveDisk() {
   const std::uint64_t pending = std::min(2 * unmeasured + recently_logged_bytes_, reserve);
   const std::uint64_t needed = reserve + std::max(pending, lacks_disk_space_ ? reserve / 4 : 0);
   const bool lacks_disk_space = volume_.free_bytes < needed;
+  unreserved_disk_bytes_ = volume_.free_bytes - std::min(volume_.free_bytes, 2 * unmeasured);
   if (std::exchange(lacks_disk_space_, lacks_disk_space) != lacks_disk_space) {
     const std::string free_space = MebibytesText(volume_.free_bytes) + " are free";
     if (lacks_disk_space) {
@@ -174,12 +181,58 @@ void CapacityMonitor::MeasureVolume(std::uint64_t logged_bytes) {
   }));
 }
 
+bool CapacityMonitor::HasDiskSpaceFor(std::uint64_t bytes) const {
+  if (volume_.size_bytes == 0) return true;
+  if (lacks_disk_space_) return bytes < DiskShareBytes();
+  return bytes + DiskReserveBytes(volume_, options_.keyspace_bytes()) <= unreserved_disk_bytes_;
+}
+
+// ---- The shares of spaces
+
+void CapacityMonitor::MeasureLargestSpace() {
+  if (!lacks_memory_ && !lacks_disk_space_) {
+    largest_.reset();
+    return;
+  }
+  if (largest_ && ticks_ % kCapacityTicksPerSecond != 0) return;
+
+  const coord::Machine& machine = context_.system_group.machine();
+  LargestSpace largest{machine.memory().state_bytes(), machine.size_bytes()};
+  for (const auto& [group, replica] : replicas_.all()) {
+    largest.memory_bytes = std::max(largest.memory_bytes, replica->memory().state_bytes());
+    largest.disk_bytes = std::max(largest.disk_bytes, replica->size_bytes());
+  }
+  largest_ = largest;
+}
+
+// The smaller spaces may use the first half of the memory above the threshold.
+std::uint64_t CapacityMonitor::MemoryShareBytes() const {
+  const std::uint64_t threshold = MemoryThresholdBytes(memory_.limit_bytes);
+  const std::uint64_t margin = (memory_.limit_bytes - threshold) / 2;
+  const bool is_critical = memory_.resident_bytes >= memory_.limit_bytes - margin / 4;
+  if (!lacks_memory_ || !largest_ || is_critical) return 0;
+
+  const std::uint64_t reserve_begin = threshold + margin;
+  return SpaceShareBytes(largest_->memory_bytes, reserve_begin - std::min(reserve_begin, memory_.used_bytes), margin);
+}
+
+// The smaller spaces may use the first half of the disk's reserve.
+std::uint64_t CapacityMonitor::DiskShareBytes() const {
+  if (!lacks_disk_space_ || !largest_) return 0;
+
+  const std::uint64_t margin = DiskReserveBytes(volume_, options_.keyspace_bytes()) / 2;
+  return SpaceShareBytes(largest_->disk_bytes, unreserved_disk_bytes_ - std::min(unreserved_disk_bytes_, margin),
+                         margin);
+}
+
 // ---- Peers and groups
 
 host::NodeCapacity CapacityMonitor::OwnCapacity() const {
   return {.is_reachable = true,
           .lacks_memory = lacks_memory_ && options_.guards_memory,
-          .lacks_disk_space = lacks_disk_space_};
+          .lacks_disk_space = lacks_disk_space_,
+          .memory_share_bytes = options_.guards_memory ? MemoryShareBytes() : 0,
+          .disk_share_bytes = DiskShareBytes()};
 }
 
 void CapacityMonitor::OnReplicaStarted(Replica& replica) {

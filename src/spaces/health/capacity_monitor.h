@@ -27,7 +27,7 @@ class CapacityMonitor final : private PeerStatusObserver, private ReplicaSetObse
  public:
   struct Consumer {
     std::string space;
-    std::string model;  // "etcd", "zookeeper" or "consul".
+    std::string model;  // "etcd", "zookeeper", "consul", "sessions", "watches" or "requests".
     std::uint64_t bytes = 0;
   };
 
@@ -41,7 +41,10 @@ class CapacityMonitor final : private PeerStatusObserver, private ReplicaSetObse
   const MemoryUse& memory() const { return memory_; }
   bool lacks_memory() const { return lacks_memory_; }  // Also true if CapacityOptions::guards_memory is off.
   bool lacks_disk_space() const { return lacks_disk_space_; }
+  bool HasDiskSpaceFor(std::uint64_t bytes) const;  // Whether a file of that size would take no space's share.
   std::size_t paused_groups() const { return brake_.paused_groups(); }
+  // Returns the memory of each local replica, with the name of its space.
+  std::vector<std::pair<std::string, coord::MemoryBreakdown>> MemoryBySpace() const;
   // Returns the data that uses most memory on this node, the largest first. It visits all replicas.
   std::vector<Consumer> LargestConsumers(std::size_t count) const;
 
@@ -56,6 +59,9 @@ class CapacityMonitor final : private PeerStatusObserver, private ReplicaSetObse
   void AdjustCaches(std::uint64_t threshold_bytes);
   void ObserveDisk();
   void MeasureVolume(std::uint64_t logged_bytes);
+  void MeasureLargestSpace();
+  std::uint64_t MemoryShareBytes() const;
+  std::uint64_t DiskShareBytes() const;
   host::NodeCapacity OwnCapacity() const;
   void Publish();
 
@@ -76,6 +82,14 @@ class CapacityMonitor final : private PeerStatusObserver, private ReplicaSetObse
   std::uint64_t logged_at_measurement_ = 0;  // The bytes that the log had written when `volume_` was measured.
   std::uint64_t logged_at_tick_ = 0;
   std::uint64_t recently_logged_bytes_ = 0;  // A moving sum over about a second.
+
+  std::uint64_t unreserved_disk_bytes_ = 0;  // The free space, less the writes that are about to take some of it.
+
+  struct LargestSpace {
+    std::uint64_t memory_bytes = 0;
+    std::uint64_t disk_bytes = 0;
+  };
+  std::optional<LargestSpace> largest_;  // Set while the node lacks either resource.
 
   Capacities published_;  // Empty while no node is full.
   host::GrowthGuard::CapacityOf capacity_of_;

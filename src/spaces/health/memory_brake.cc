@@ -100,12 +100,10 @@ bool MemoryBrake::AnyNeedsSnapshotApproval() const {
 
 std::vector<MemoryBrake::LocalGroup> MemoryBrake::LocalGroups() const {
   std::vector<LocalGroup> groups;
-  groups.push_back({coord::kSystemGroup, MemberIdOf(context_.self), ResidentBytesOf(context_.system_group.machine())});
+  groups.push_back(
+      {coord::kSystemGroup, MemberIdOf(context_.self), context_.system_group.machine().memory().state_bytes()});
   for (const auto& [group, replica] : replicas_.all()) {
-    const bool is_offloaded = replica->strand().offloaded();
-    const std::uint64_t bytes =
-        is_offloaded ? replica->stats().resident_bytes : ResidentBytesOf(replica->host().machine());
-    groups.push_back({group, replica->spec().self, bytes});
+    groups.push_back({group, replica->spec().self, replica->memory().state_bytes()});
   }
   return groups;
 }

@@ -58,7 +58,7 @@ ReplicaReport SystemGroupReport(const SpaceContext& context) {
           .size_bytes = machine.size_bytes(),
           .problem = ProblemOf(view.serving_state),
           .contents = machine.contents(),
-          .resident_bytes = ResidentBytesOf(machine)};
+          .resident_bytes = machine.memory().state_bytes()};
 }
 
 }  // namespace

@@ -249,7 +249,10 @@ void PeerRouter::OnStatus(Peer& from, host::PeerStatus status) {
 
   from.disk = status.disk;
   from.disk_tick = table_.tick();
-  SetCapacity(from, {.lacks_memory = status.lacks_memory, .lacks_disk_space = status.lacks_disk_space});
+  SetCapacity(from, {.lacks_memory = status.lacks_memory,
+                     .lacks_disk_space = status.lacks_disk_space,
+                     .memory_share_bytes = status.memory_share_bytes,
+                     .disk_share_bytes = status.disk_share_bytes});
   if (from.reach != status.reach) {
     before_change_();
     from.reach = std::move(status.reach);

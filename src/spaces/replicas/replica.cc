@@ -230,10 +230,6 @@ std::uint64_t RequestCountFromStatus(const replica::GroupStatus& status) {
 
 }  // namespace
 
-std::uint64_t ResidentBytesOf(const coord::Machine& machine) {
-  return machine.memory().state_bytes();
-}
-
 std::uint64_t RequestCount(host::GroupHost& host) {
   return RequestCountFromStatus(host.group().status());
 }
@@ -253,13 +249,13 @@ Replica::Stats Replica::CollectStats() const {
            .size_bytes = machine.size_bytes(),
            .problem = ProblemOf(host_->backend().serving_state()),
            .contents = machine.contents(),
-           .resident_bytes = ResidentBytesOf(machine)},
+           .resident_bytes = machine.memory().state_bytes()},
           strand_->offloaded() ? LocalHashesOf(host_->group()) : LocalHashes(),
           host_->catch_up_state().caught_up(),
           machine.backlog_bytes(),
           RequestCountFromStatus(status),
           reads_,
-          machine.stats().keyspace.index_bytes,
+          machine.memory(),
           host_->catch_up_state().caught_up_once(),
           machine.auth().enabled(),
           host_->machine().znodes().tree().HasAcls(),

@@ -40,7 +40,8 @@ class Replica {
   struct Stats : ReplicaReport {
     LocalHashes hashes = {};  // Only filled in while the replica runs on a worker thread.
     bool caught_up = false;
-    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0, index_bytes = 0;
+    std::uint64_t backlog_bytes = 0, requests = 0, reads = 0;
+    coord::MemoryBreakdown memory = {};
     bool caught_up_once = false, auth_enabled = false, has_znode_acls = false;
     std::optional<std::uint64_t> complete_until_ns = {};  // See host::Freshness.
     std::uint64_t dead_bytes = 0;
@@ -94,6 +95,9 @@ class Replica {
   std::uint64_t size_bytes() const {
     return strand_->offloaded() ? reported_stats_.size_bytes : host_->machine().size_bytes();
   }
+  coord::MemoryBreakdown memory() const {
+    return strand_->offloaded() ? reported_stats_.memory : host_->machine().memory();
+  }
   std::uint64_t backlog_bytes() const;
   std::uint64_t dead_bytes() const;  // See store::Sweeper.
   std::uint64_t requests() const;    // RequestCount plus the number of reads.
@@ -134,8 +138,7 @@ class Replica {
   LifetimeGuard lifetime_;
 };
 
-std::uint64_t RequestCount(host::GroupHost& host);             // The applied index plus the number of read barriers.
-std::uint64_t ResidentBytesOf(const coord::Machine& machine);  // See ReplicaReport::resident_bytes.
+std::uint64_t RequestCount(host::GroupHost& host);  // The applied index plus the number of read barriers.
 LocalHashes LocalHashesOf(const replica::Group& group);
 
 }  // namespace quorate::spaces

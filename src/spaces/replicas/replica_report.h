@@ -36,7 +36,7 @@ struct ReplicaReport {
   std::uint64_t load = 0;                        // Entries and read barriers per second.
   std::string problem = {};                      // Why the replica does not run or serve; empty if it is healthy.
   std::optional<coord::Contents> contents = {};  // Unset if the node runs an older version.
-  // The part of the state that must be in memory: etcd's index, znodes and Consul's data. Zero if it is unknown.
+  // The part of the state that must be in memory: coord::MemoryBreakdown::state_bytes. Zero if it is unknown.
   std::uint64_t resident_bytes = 0;
 };
 

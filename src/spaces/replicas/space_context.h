@@ -43,11 +43,12 @@ struct SpaceManagerOptions {
   // The timeouts, limits and failure handlers of every replica. Each replica fills in its own identity.
   host::HostOptions host;
   coord::MachineOptions machine;
-  std::uint64_t cache_bytes = 128 << 20;   // For all replicas together.
-  std::uint64_t system_cache_bytes = 0;    // The most that the cache of the system group may use.
-  std::uint64_t backlog_bytes = 64 << 20;  // Applied but unflushed data of all replicas together.
-  std::uint64_t linger_ns = 3 * kSecond;   // How long a stopped replica still answers its pending requests.
-  bool has_workers = false;                // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
+  std::uint64_t memory_limit_bytes = UINT64_MAX;  // See BufferBytesMax.
+  std::uint64_t cache_bytes = 128 << 20;          // For all replicas together.
+  std::uint64_t system_cache_bytes = 0;           // The most that the cache of the system group may use.
+  std::uint64_t backlog_bytes = 64 << 20;         // Applied but unflushed data of all replicas together.
+  std::uint64_t linger_ns = 3 * kSecond;          // How long a stopped replica still answers its pending requests.
+  bool has_workers = false;                       // Whether spaces may be offloaded; see SpaceBackends::SetWorkers.
   // While more than this waits for the log's disk, messages to replicas are dropped; see ReplicaSet::LimitLogQueue.
   std::uint64_t log_queue_bytes_max = 512 << 20;
   std::function<void(NodeId)> close_link = [](NodeId) {};  // Closes the link to a peer after the call has returned.

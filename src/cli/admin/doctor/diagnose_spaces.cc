@@ -1,5 +1,6 @@
-// Implements DiagnoseSpaces, which gather.h declares.
+// Implements the functions of gather.h that ask about spaces.
 #include <algorithm>
+#include <format>
 
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/space/spaces_client.h"
@@ -95,6 +96,27 @@ void NameLargestPrefixes(const Facts& facts, health::Findings* findings) {
                          health::FormatBytes(static_cast<std::int64_t>(row.stored_bytes())), ", of which ",
                          health::FormatBytes(static_cast<std::int64_t>(row.history_bytes())), " is history")));
     }
+  }
+}
+
+void NameBusiestSpaces(const Facts& facts, health::Findings* findings) {
+  constexpr std::uint32_t kSpacesShown = 3;
+  constexpr std::uint64_t kMicrosecondsPerPercent = 10'000;
+  const auto finding = std::ranges::find(*findings, health::Check::kCpu, &health::Finding::check);
+  if (finding == findings->end()) return;
+
+  v1::TopRequest request;
+  request.set_sort_by("cpu_microseconds");
+  request.set_rows(kSpacesShown);
+  v1::TopResponse top;
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(facts.admin_connection);
+  if (!client.ok() || !space::SpacesClient(**client, false).CallTraffic("Top", request, &top).ok()) return;
+
+  for (const v1::SpaceUsage& usage : top.spaces()) {
+    finding->details.push_back(
+        Printable(std::format("the requests of space {} take {} % of a core, and it holds {} of memory", usage.space(),
+                              usage.cpu_microseconds() / kMicrosecondsPerPercent,
+                              health::FormatBytes(static_cast<std::int64_t>(usage.memory_bytes())))));
   }
 }
 

@@ -152,6 +152,7 @@ int RunDoctor(const DoctorArguments& arguments) {
   if (!facts.ok()) return FailToRun("doctor", facts.status().message());
   Diagnosis diagnosis = DiagnoseFacts(*facts, options);
   NameLargestPrefixes(*facts, &diagnosis.findings);
+  NameBusiestSpaces(*facts, &diagnosis.findings);
   std::fputs((arguments.connection.json ? FormatAsJsonLine(diagnosis) : FormatAsText(diagnosis)).c_str(), stdout);
   return diagnosis.findings.empty() ? kExitGood : static_cast<int>(diagnosis.findings.front().severity);
 }

@@ -35,5 +35,7 @@ LocalMember ReadDataDirectory(const std::string& path);
 Result<health::Findings> DiagnoseSpaces(Facts& facts, ConnectionArguments connection);
 // Adds the largest prefixes to the findings about quotas. Only root may see them, so health reports lack them.
 void NameLargestPrefixes(const Facts& facts, health::Findings* findings);
+// Adds the busiest spaces to the findings about CPU time. Only root may see them too.
+void NameBusiestSpaces(const Facts& facts, health::Findings* findings);
 
 }  // namespace quorate::cli::doctor

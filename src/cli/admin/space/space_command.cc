@@ -1,12 +1,14 @@
 #include "cli/admin/space/space_command.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 
 #include "base/quantities.h"
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
+#include "cli/admin/space/transfer.h"
 #include "toolkit/input.h"
 
 namespace quorate::cli::space {
@@ -55,8 +57,15 @@ Status DeleteSpace(v1::DeleteSpaceRequest request, SpacesClient& spaces) {
     return spaces.Print(response,
                         "Space " + request.name() + " is being deleted. Its name stays taken until " + until + "\n");
   }
+
+  // The leader has saved its snapshot by now, if it could. A forced deletion does not wait for any.
+  const Result<v1::BackupParts> kept = ListDeletedSpaces(spaces.client());
+  const auto is_of_space = [&space](const v1::BackupPart& part) { return part.space_id() == space.id(); };
+  const bool is_kept = !kept.ok() || request.force() || std::ranges::any_of(kept->parts(), is_of_space);
+  const char* snapshots = is_kept ? "Its snapshots stay for a day"
+                                  : "Its leader's disk was too full for a snapshot. Other nodes may keep one";
   return spaces.Print(v1::SpaceResponse(),
-                      "Space " + request.name() + " deleted. Its snapshots stay for a day: quorate space deleted\n");
+                      "Space " + request.name() + " deleted. " + snapshots + ": quorate space deleted\n");
 }
 
 }  // namespace
@@ -83,8 +92,9 @@ void AddSpace(CLI::App& app, Action* action) {
       request.get());
 
   const auto deletion = std::make_shared<v1::DeleteSpaceRequest>();
-  CLI::App& remove = AddCommand(space, "delete", "Delete a space. A snapshot of it is kept for a day.", action,
-                                [deletion](SpacesClient& spaces) { return DeleteSpace(*deletion, spaces); });
+  CLI::App& remove =
+      AddCommand(space, "delete", "Delete a space. A snapshot of it is kept for a day, if the disks have room.", action,
+                 [deletion](SpacesClient& spaces) { return DeleteSpace(*deletion, spaces); });
   remove.add_option("NAME", *deletion->mutable_name(), "space name")->required();
   remove.add_option("--confirm", *deletion->mutable_confirm(), "the space name again, to skip the confirmation prompt");
   remove.add_flag_callback(

@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
+#include <format>
 #include <memory>
 #include <string>
 #include <vector>
@@ -62,9 +63,19 @@ std::string TrafficTable(const std::string& title, const UsageRows& rows) {
   return table.Text() + Printable(line) + "\n\n";
 }
 
+std::string SpaceUsageText(const v1::TopResponse& top) {
+  constexpr double kMicrosecondsPerPercent = 10'000;
+  Table table({"SPACE", "MEMORY", "CPU"});
+  for (const v1::SpaceUsage& row : top.spaces()) {
+    const double percent = static_cast<double>(row.cpu_microseconds()) / kMicrosecondsPerPercent;
+    table.Add({Printable(row.space()), UsageBytes(row.memory_bytes()), std::format("{:.1f} %", percent)});
+  }
+  return table.Text() + "\n";
+}
+
 std::string TopText(const v1::TopResponse& top) {
   std::string text = TrafficTable("CALLER", top.callers()) + TrafficTable("ADDRESS", top.addresses()) +
-                     TrafficTable("PREFIX", top.prefixes()) +
+                     TrafficTable("PREFIX", top.prefixes()) + SpaceUsageText(top) +
                      "The rates cover the last few seconds. ~ marks an estimate.\n";
   if (top.missing_members().empty()) return text;
   return text + "warning: these members are down or not upgraded, and did not answer: " +
@@ -111,8 +122,9 @@ void AddTop(CLI::App& app, Action* action) {
                                     space::CalledIn::kSelectedSpace);
   top.add_option("SPACE", *arguments->request.mutable_space(), "show only this space");
   top.add_flag("--storage", arguments->storage, "show which prefixes use the space's quota, history included");
-  top.add_option("--sort-by", *arguments->request.mutable_sort_by(),
-                 "requests, bytes_in, bytes_out, errors, limited, watch_events, connections, watches or leases");
+  top.add_option(
+      "--sort-by", *arguments->request.mutable_sort_by(),
+      "requests, bytes_in, bytes_out, errors, limited, watch_events, cpu_microseconds, connections, watches or leases");
   top.add_option_function<std::uint32_t>(
       "--rows", [arguments](std::uint32_t rows) { arguments->request.set_rows(rows); },
       "rows in each table (default: 10)");

@@ -1,7 +1,11 @@
 // Handlers for /v1/kv.
 #include <algorithm>
+#include <deque>
+#include <memory>
+#include <optional>
 
 #include "base/hex.h"
+#include "base/limits/sliced_task.h"
 #include "coord/backend.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/format.h"
@@ -33,49 +37,54 @@ struct PageItem {
 };
 
 struct Page {
-  std::vector<PageItem> items;
+  std::deque<PageItem> items;
   std::string_view last;  // The last key covered, or empty on the final page.
+  Index index = 0;
 };
 
-Page PageOf(const Call& call, const std::string& from, std::string_view separator, std::uint64_t limit) {
-  const std::string& prefix = call.request.name;
+struct PageQuery {
+  std::shared_ptr<const Rights> rights;
+  std::string prefix;
+  std::string from;
+  std::string separator;
+  std::uint64_t limit = 0;
+};
+
+// Returns nullopt if the page covers more than `keys_max` keys.
+std::optional<Page> PageOf(const Store& store, const PageQuery& query, std::size_t keys_max) {
   Page page;
-  for (const Entry& entry : call.store().All<Entry>(prefix, from)) {
-    if (!call.rights().CanRead(Resource::kKey, entry.key)) continue;
+  std::string_view last_covered;
+  for (const Entry& entry : store.All<Entry>(query.prefix, query.from)) {
+    if (keys_max-- == 0) return std::nullopt;
+    SlicedTask::CountWork(kCopyWork);
+    if (!query.rights->CanRead(Resource::kKey, entry.key)) continue;
+
     std::string_view name = entry.key;
-    const std::size_t cut = separator.empty() ? name.npos : FindSubstring(name, separator, prefix.size());
-    if (cut != name.npos) name = name.substr(0, cut + separator.size());
+    const std::size_t cut =
+        query.separator.empty() ? std::string_view::npos : FindSubstring(name, query.separator, query.prefix.size());
+    if (cut != std::string_view::npos) name = name.substr(0, cut + query.separator.size());
     if (page.items.empty() || page.items.back().name != name) {
-      if (limit != 0 && page.items.size() == limit) return page;
+      if (query.limit != 0 && page.items.size() == query.limit) {
+        page.last = last_covered;
+        break;
+      }
       page.items.push_back({name, &entry});
     }
     ++page.items.back().keys;
     page.items.back().value_bytes += entry.value.size();
-    page.last = entry.key;
+    last_covered = entry.key;
   }
-  page.last = {};
+
+  page.index = IndexOfKeys(store, query.prefix, query.from, page.last);
   return page;
 }
 
-Status ListKeys(Call& call) {
+Status SendPage(Call& call, Page page, bool is_paged) {
   const Request& request = call.request;
-  if (call.options().acl.key_list_policy)
-    RETURN_IF_ERROR(call.Authorize(AccessLevel::kList, Resource::kKey, request.name));
-  std::uint64_t limit = 0;
-  RETURN_IF_ERROR(ParseNumberParameter(request, "limit", &limit));
   const bool keys_only = request.Has("keys");
   const bool with_sizes = keys_only && request.Has("sizes");
-  const std::string from = request.Has("after") ? request["after"] + '\0' : "";
-  Page page;
-  Index index = 0;
-  if (call.rights().CanReadAny(Resource::kKey, request.name)) {
-    page = PageOf(call, from, keys_only ? request[request.Has("separator") ? "separator" : "seperator"] : "", limit);
-    index = IndexOfKeys(call.store(), request.name, from, page.last);
-  } else {  // The answer is empty, and can change only with the ACLs.
-    index = IndexOf(call.store(), TopicOf(TopicKind::kAcls));
-  }
-  if (call.BlockIfUnchanged(index, {TopicOf(TopicKind::kKey, request.name)}, true)) return {};
-  if (limit != 0) call.AddHeader("X-Quorate-Space-Id", Hex(call.api.group().backend.cluster().cluster.value));
+  if (call.BlockIfUnchanged(page.index, {TopicOf(TopicKind::kKey, request.name)}, true)) return {};
+  if (is_paged) call.AddHeader("X-Quorate-Space-Id", Hex(call.api.group().backend.cluster().cluster.value));
   if (page.items.empty() && !(keys_only && request.name.empty())) return call.Send(404);
   if (!page.last.empty()) call.AddHeader("X-Quorate-After", EscapeUrl(page.last));
   return call.RenderArray(std::move(page.items), [keys_only, with_sizes](Output& out, const PageItem& item) {
@@ -87,6 +96,32 @@ Status ListKeys(Call& call) {
       WriteJson(out, *item.entry);
     }
   });
+}
+
+Status ListKeys(Call& call) {
+  constexpr std::size_t kKeysInOneStep = 16'384;
+  const Request& request = call.request;
+  if (call.options().acl.key_list_policy)
+    RETURN_IF_ERROR(call.Authorize(AccessLevel::kList, Resource::kKey, request.name));
+  PageQuery query{
+      .rights = call.shared_rights(),
+      .prefix = request.name,
+      .from = request.Has("after") ? request["after"] + '\0' : "",
+      .separator = request.Has("keys") ? request[request.Has("separator") ? "separator" : "seperator"] : ""};
+  RETURN_IF_ERROR(ParseNumberParameter(request, "limit", &query.limit));
+  const bool is_paged = query.limit != 0;
+
+  if (!call.rights().CanReadAny(Resource::kKey, request.name)) {  // The answer can change only with the ACLs.
+    return SendPage(call, {.items = {}, .last = {}, .index = IndexOf(call.store(), TopicOf(TopicKind::kAcls))},
+                    is_paged);
+  }
+  if (std::optional<Page> page = PageOf(call.store(), query, kKeysInOneStep)) {
+    return SendPage(call, *std::move(page), is_paged);
+  }
+
+  const auto page = std::make_shared<Page>();
+  return call.WalkInSlices([query, page](const Store& store) { *page = PageOf(store, query, SIZE_MAX).value(); },
+                           [page, is_paged](Call& resumed) { return SendPage(resumed, std::move(*page), is_paged); });
 }
 
 Status GetKey(Call& call) {

@@ -168,12 +168,12 @@ void ProposeThen(coord::Backend& backend, coord::CommandBody&& body, const Reply
   coord::Command command{.envelope = {}, .body = std::move(body)};
   if (!reply.FillEnvelope(&command)) return;
   backend.Propose(reply.context(), std::move(command),
-                  [reply, answer = std::move(answer)](const Result<coord::CommandOutcome>& outcome) {
+                  [reply, answer = std::move(answer)](Result<coord::CommandOutcome> outcome) {
                     if (!reply.live()) return;
                     if (!outcome.ok()) return reply.Fail(outcome.status());
                     reply.AddWork(outcome->times);
                     if (!outcome->status.ok()) return reply.Fail(outcome->status);
-                    answer(*outcome);
+                    answer(*std::move(outcome));
                   });
 }
 

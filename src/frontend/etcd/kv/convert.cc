@@ -5,15 +5,10 @@
 #include <utility>
 #include <variant>
 
+#include "frontend/etcd/kv/wire_encoder.h"
+
 namespace quorate::frontend::etcd {
 namespace {
-
-template <class... Ts>
-struct Overloaded : Ts... {
-  using Ts::operator()...;
-};
-template <class... Ts>
-Overloaded(Ts...) -> Overloaded<Ts...>;
 
 coord::RangeRequest::SortOrder SortOrderFromWire(int order) {
   constexpr auto kUnknown = static_cast<coord::RangeRequest::SortOrder>(255);
@@ -103,57 +98,6 @@ bool AreSerializable(const google::protobuf::RepeatedPtrField<etcdserverpb::Requ
   return true;
 }
 
-// Whether the transaction made a record, and so took a revision.
-bool Changed(const coord::TxnResponse& response) {
-  for (const coord::ResponseOp& operation : response.responses) {
-    const bool changed = std::visit(
-        Overloaded{[](const coord::RangeResponse&) { return false; }, [](const coord::PutResponse&) { return true; },
-                   [](const coord::DeleteRangeResponse& deletion) { return deletion.deleted > 0; },
-                   [](const std::shared_ptr<const coord::TxnResponse>& nested) { return Changed(*nested); }},
-        operation);
-    if (changed) return true;
-  }
-  return false;
-}
-
-// Walks the operations in their order: before the first change the store is still at the revision it began with.
-class TxnResponseWriter {
- public:
-  TxnResponseWriter(Revision before, Revision after) : revision_(before), after_(after) {}
-
-  void Write(const coord::TxnResponse& response, etcdserverpb::TxnResponse* wire) {
-    wire->mutable_header();  // of a nested one: present and empty
-    wire->set_succeeded(response.succeeded);
-    wire->mutable_responses()->Reserve(static_cast<int>(response.responses.size()));
-    for (const coord::ResponseOp& operation : response.responses) Write(operation, wire->add_responses());
-  }
-
- private:
-  void Write(const coord::ResponseOp& operation, etcdserverpb::ResponseOp* wire) {
-    std::visit(Overloaded{[&](const coord::RangeResponse& range) {
-                            ToWire(range, wire->mutable_response_range());
-                            wire->mutable_response_range()->mutable_header()->set_revision(revision_);
-                          },
-                          [&](const coord::PutResponse& put) {
-                            revision_ = after_;
-                            ToWire(put, wire->mutable_response_put());
-                            wire->mutable_response_put()->mutable_header()->set_revision(revision_);
-                          },
-                          [&](const coord::DeleteRangeResponse& deletion) {
-                            if (deletion.deleted > 0) revision_ = after_;
-                            ToWire(deletion, wire->mutable_response_delete_range());
-                            wire->mutable_response_delete_range()->mutable_header()->set_revision(revision_);
-                          },
-                          [&](const std::shared_ptr<const coord::TxnResponse>& nested) {
-                            Write(*nested, wire->mutable_response_txn());
-                          }},
-               operation);
-  }
-
-  Revision revision_;
-  Revision after_;
-};
-
 }  // namespace
 
 coord::RangeRequest FromWire(etcdserverpb::RangeRequest* wire) {
@@ -227,13 +171,10 @@ void ToWire(const coord::PutResponse& response, etcdserverpb::PutResponse* wire)
   if (response.prev_kv.has_value()) ToWire(*response.prev_kv, wire->mutable_prev_kv());
 }
 
-void ToWire(const coord::DeleteRangeResponse& response, etcdserverpb::DeleteRangeResponse* wire) {
-  wire->set_deleted(response.deleted);
-  for (const store::KeyValue& kv : response.prev_kvs) ToWire(kv, wire->add_prev_kvs());
-}
-
 void ToWire(const coord::TxnResponse& response, Revision revision, etcdserverpb::TxnResponse* wire) {
-  TxnResponseWriter(revision != 0 && Changed(response) ? revision - 1 : revision, revision).Write(response, wire);
+  etcdserverpb::ResponseHeader header;
+  header.set_revision(revision);
+  if (!wire->ParseFromString(EncodeResponse(header, response))) wire->Clear();  // It is nested too deeply for protobuf.
 }
 
 std::string_view AlarmName(coord::AlarmType type) {

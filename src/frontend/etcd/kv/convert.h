@@ -25,7 +25,6 @@ bool IsSerializable(const etcdserverpb::TxnRequest& wire);
 void ToWire(const store::KeyValue& kv, mvccpb::KeyValue* wire);
 void ToWire(const coord::RangeResponse& response, etcdserverpb::RangeResponse* wire);
 void ToWire(const coord::PutResponse& response, etcdserverpb::PutResponse* wire);
-void ToWire(const coord::DeleteRangeResponse& response, etcdserverpb::DeleteRangeResponse* wire);
 // `revision` is the store's after the transaction; each operation's header says the store's at that operation.
 void ToWire(const coord::TxnResponse& response, Revision revision, etcdserverpb::TxnResponse* wire);
 

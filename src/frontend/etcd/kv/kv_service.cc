@@ -11,6 +11,8 @@
 #include "frontend/etcd/calls/poll.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
+#include "frontend/etcd/kv/operation_count.h"
+#include "frontend/etcd/kv/send_response.h"
 #include "frontend/etcd/kv/wire_encoder.h"
 
 namespace quorate::frontend::etcd {
@@ -20,14 +22,6 @@ using google::protobuf::Arena;
 using net::AnswerSize;
 
 void ToWire(const coord::CompactResponse&, etcdserverpb::CompactionResponse*) {}
-
-void SendTxn(const coord::Backend& backend, const coord::TxnResponse& response, Revision revision, const Reply& reply) {
-  Arena arena;
-  auto* wire = Arena::CreateMessage<etcdserverpb::TxnResponse>(&arena);
-  etcd::ToWire(response, revision, wire);
-  FillHeader(backend, revision, wire->mutable_header());
-  reply.Send(*wire);
-}
 
 coord::SizeQuery ToSizeQuery(coord::RangeQuery&& query) {
   return {std::move(query)};
@@ -114,10 +108,10 @@ void KvService::ProposeWhenAnswerFits(coord::CommandBody&& body, const Reply& re
       if (auto* large = std::get_if<worker::TooLarge<coord::CommandBody>>(&result)) {
         return ProposeInTurn(wiring_, std::move(large->request), large->bytes, reply, answer);
       }
-      const auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
+      auto& outcome = std::get<Result<coord::CommandOutcome>>(result);
       if (!outcome.ok()) return reply.Fail(outcome.status());
       reply.AddWork(outcome->times);
-      outcome->status.ok() ? answer(*outcome) : reply.Fail(outcome->status);
+      outcome->status.ok() ? answer(*std::move(outcome)) : reply.Fail(outcome->status);
     });
   }
   auto shared_body = std::make_shared<coord::CommandBody>(std::move(body));
@@ -134,9 +128,9 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
   struct PendingRead {
     PendingRead(Query&& read_query, Reply client_reply, Answer&& then)
         : query(std::move(read_query)), reply(std::move(client_reply)), answer(std::move(then)) {}
-    void Done(const Result<coord::Answer>& read) const {
+    void Done(Result<coord::Answer> read) const {
       if (read.ok()) reply.AddWork(read->times);
-      if (reply.live()) read.ok() ? answer(reply, *read) : reply.Fail(read.status());
+      if (reply.live()) read.ok() ? answer(reply, *std::move(read)) : reply.Fail(read.status());
     }
     Query query;
     const Reply reply;
@@ -147,16 +141,17 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     return shortcuts->ReadIfSmall(
         reply.context(), serializable, std::move(pending->query), [this, pending](auto&& result) {
           auto* large = std::get_if<worker::TooLarge<coord::Query>>(&result);
-          if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(result));
+          if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(std::move(result)));
           WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
             wiring_.backend.Read(pending->reply.context(), coord::Query(retry_query),
-                                 [pending](const auto& read) { pending->Done(read); });
+                                 [pending](Result<coord::Answer> read) { pending->Done(std::move(read)); });
           });
         });
   }
   WhenReadable(wiring_.backend, serializable, size, reply, [this, pending = std::move(pending)] {
     const Reply& client_reply = pending->reply;
-    wiring_.backend.Read(client_reply.context(), pending->query, [pending](const auto& read) { pending->Done(read); });
+    wiring_.backend.Read(client_reply.context(), pending->query,
+                         [pending](Result<coord::Answer> read) { pending->Done(std::move(read)); });
     if (!client_reply.live()) return;
     // The read is waiting for the disk, so reserve the size of its response now.
     ReadThen<std::uint64_t>(wiring_.backend, ToSizeQuery(std::move(pending->query)), client_reply,
@@ -184,17 +179,15 @@ void KvService::ReadRange(coord::RangeRequest&& request, bool serializable, cons
     query.page = RangeReader::Takes(query.range) ? RangeReader::kPart : LongRanges::kShortWhole;
     saved_request = std::make_shared<const coord::RangeRequest>(query.range);
   }
-  auto send = [this, saved_request, size, serializable](const Reply& client_reply, const coord::Answer& read) {
-    const auto& answer = std::get<coord::RangeAnswer>(read.body);
+  auto send = [this, saved_request, size, serializable](const Reply& client_reply, coord::Answer&& read) {
+    auto& answer = std::get<coord::RangeAnswer>(read.body);
     if (!answer.next_key.empty()) {
       return client_reply.WhenRoom(size, [this, client_reply, saved_request, serializable] {
         RangeReader::Takes(*saved_request) ? long_ranges_.Answer(client_reply, *saved_request)
                                            : long_ranges_.AnswerWhole(client_reply, *saved_request, serializable);
       });
     }
-    etcdserverpb::ResponseHeader header;
-    FillHeader(wiring_.backend, read.revision, &header);
-    client_reply.SendEncoded(EncodeRangeResponse(header, answer.range));
+    SendResponse(wiring_, client_reply, read.revision, std::move(answer.range), std::move(read.memory));
   };
   ReadWhenAnswerFits(std::move(query), serializable, size, reply, std::move(send));
 }
@@ -211,11 +204,15 @@ void KvService::DeleteRange(std::string_view message, const Reply& reply) {
   if (!ParseRequest(message, &wire, reply)) return;
   coord::DeleteRangeRequest request = FromWire(&wire);
   if (const Status status = coord::CheckDeleteRange(request); !status.ok()) return reply.Fail(status);
-  ProposeAndAnswer<etcdserverpb::DeleteRangeResponse, coord::DeleteRangeResponse>(message.size(), std::move(request),
-                                                                                  reply);
+  if (message.size() > wiring_.options.max_request_bytes) return reply.Fail(RequestTooLarge());
+  ProposeWhenAnswerFits(std::move(request), reply, [this, reply](coord::CommandOutcome&& outcome) {
+    SendResponse(wiring_, reply, outcome.revision, std::get<coord::DeleteRangeResponse>(std::move(outcome.body)));
+  });
 }
 
 void KvService::Txn(std::string_view message, const Reply& reply) {
+  if (HasTooManyOperations(message, wiring_.options.max_txn_operations)) return reply.Fail(coord::errors::TooManyOps());
+
   Arena arena;
   auto* wire = Arena::CreateMessage<etcdserverpb::TxnRequest>(&arena);
   if (!ParseRequest(message, wire, reply)) return;
@@ -225,16 +222,17 @@ void KvService::Txn(std::string_view message, const Reply& reply) {
   if (!status.ok()) return reply.Fail(status);
   if (coord::IsReadOnly(request)) return ReadTxn(std::move(request), serializable, reply);
   if (message.size() > wiring_.options.max_request_bytes) return reply.Fail(RequestTooLarge());
-  ProposeWhenAnswerFits(std::move(request), reply, [this, reply](const coord::CommandOutcome& outcome) {
-    SendTxn(wiring_.backend, std::get<coord::TxnResponse>(outcome.body), outcome.revision, reply);
+  ProposeWhenAnswerFits(std::move(request), reply, [this, reply](coord::CommandOutcome&& outcome) {
+    SendResponse(wiring_, reply, outcome.revision, std::get<coord::TxnResponse>(std::move(outcome.body)));
   });
 }
 
 void KvService::ReadTxn(coord::TxnRequest&& request, bool serializable, const Reply& reply) {
   if (!reply.BoundStaleness(wiring_.options.max_staleness_ns, &serializable)) return;
   ReadWhenAnswerFits(coord::TxnQuery{std::move(request), serializable}, serializable, AnswerSize::kLarge, reply,
-                     [this](const Reply& client_reply, const coord::Answer& read) {
-                       SendTxn(wiring_.backend, std::get<coord::TxnResponse>(read.body), read.revision, client_reply);
+                     [this](const Reply& client_reply, coord::Answer&& read) {
+                       SendResponse(wiring_, client_reply, read.revision,
+                                    std::get<coord::TxnResponse>(std::move(read.body)), std::move(read.memory));
                      });
 }
 

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "coord/errors.h"
 #include "frontend/etcd/kv/convert.h"
+#include "frontend/etcd/kv/send_response.h"
 #include "frontend/etcd/kv/wire_encoder.h"
 
 namespace quorate::frontend::etcd {
@@ -51,14 +52,13 @@ void LongRanges::Begin(const TaskPtr& task) {
 void LongRanges::ReadWhole(const TaskPtr& task) {
   if (!task->reply.live()) return End();
   const coord::RangeQuery query{task->request, {}, /*single_page_only=*/false, task->serializable};
-  wiring_.backend.Read(task->reply.context(), query, [this, task](const Result<coord::Answer>& read) {
+  wiring_.backend.Read(task->reply.context(), query, [this, task](Result<coord::Answer> read) {
     if (!read.ok()) {
       task->reply.Fail(read.status());
     } else if (task->reply.live()) {
       task->reply.AddWork(read->times);
-      etcdserverpb::ResponseHeader header;
-      FillHeader(wiring_.backend, read->revision, &header);
-      task->reply.SendEncoded(EncodeRangeResponse(header, std::get<coord::RangeAnswer>(read->body).range));
+      SendResponse(wiring_, task->reply, read->revision, std::move(std::get<coord::RangeAnswer>(read->body).range),
+                   std::move(read->memory));
     }
     End();
   });

@@ -34,7 +34,7 @@ class LongRanges {
 
   // REQUIRES RangeReader::Takes(request); its read barrier is passed.
   void Answer(const Reply& reply, const coord::RangeRequest& request);
-  // For a sorted range, which cannot be split. It is read in one step, in a turn of its own.
+  // For a sorted range, which cannot be split. The replica reads it whole, in slices.
   void AnswerWhole(const Reply& reply, const coord::RangeRequest& request, bool serializable);
 
  private:

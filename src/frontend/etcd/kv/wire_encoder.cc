@@ -2,10 +2,14 @@
 
 #include <google/protobuf/io/coded_stream.h>
 
+#include <algorithm>
 #include <cstdint>
+#include <ranges>
+#include <span>
 #include <string_view>
 
 #include "base/check.h"
+#include "base/limits/sliced_task.h"
 #include "etcd/rpc.pb.h"
 
 namespace quorate::frontend::etcd {
@@ -81,10 +85,15 @@ std::size_t KeyValueSize(const store::KeyValue& kv) {
          NumberSize(kv.version) + BytesSize(kv.value.size() + kv.unread_value_bytes) + NumberSize(kv.lease);
 }
 
+constexpr std::size_t kKeysPerEncodingStep = 64;
+
 // As the repeated field of a range's answer.
-std::size_t KeyValuesSize(const std::vector<store::KeyValue>& kvs) {
+std::size_t KeyValuesSize(std::span<const store::KeyValue> kvs) {
   std::size_t size = 0;
-  for (const store::KeyValue& kv : kvs) size += LengthDelimitedSize(KeyValueSize(kv));
+  for (const std::span<const store::KeyValue> step : kvs | std::views::chunk(kKeysPerEncodingStep)) {
+    for (const store::KeyValue& kv : step) size += LengthDelimitedSize(KeyValueSize(kv));
+    SlicedTask::CountWork(step.size());
+  }
   return size;
 }
 
@@ -98,8 +107,13 @@ void WriteKeyValue(int field, const store::KeyValue& kv, FieldWriter& writer) {
   writer.Number(mvccpb::KeyValue::kLeaseFieldNumber, kv.lease);
 }
 
-void WriteKeyValues(const std::vector<store::KeyValue>& kvs, FieldWriter& writer) {
-  for (const store::KeyValue& kv : kvs) WriteKeyValue(etcdserverpb::RangeResponse::kKvsFieldNumber, kv, writer);
+void AppendKeyValues(int field, std::span<const store::KeyValue> kvs, std::string* encoded) {
+  for (const std::span<const store::KeyValue> step : kvs | std::views::chunk(kKeysPerEncodingStep)) {
+    const std::size_t size = KeyValuesSize(step);
+    FieldWriter writer(encoded, size);
+    for (const store::KeyValue& kv : step) WriteKeyValue(field, kv, writer);
+    SlicedTask::CountWork(step.size() * kVisitWork + size / kBytesPerWork);
+  }
 }
 
 void WriteCount(bool more, std::int64_t count, FieldWriter& writer) {
@@ -116,15 +130,125 @@ std::size_t EventSize(const coord::WatchEvent& event) {
   return NumberSize(TypeOf(event)) + LengthDelimitedSize(KeyValueSize(event.event.kv)) + previous;
 }
 
+// ---- The responses of operations. Each BodySize is what AppendBody appends after the header.
+
+std::span<const store::KeyValue> PreviousOf(const coord::PutResponse& put) {
+  return put.prev_kv ? std::span(&*put.prev_kv, 1) : std::span<const store::KeyValue>();
+}
+
+std::size_t BodySize(const coord::RangeResponse& range) {
+  return KeyValuesSize(range.kvs) + NumberSize(range.more ? 1 : 0) + NumberSize(range.count);
+}
+
+void AppendBody(const coord::RangeResponse& range, std::string* encoded) {
+  AppendKeyValues(etcdserverpb::RangeResponse::kKvsFieldNumber, range.kvs, encoded);
+  AppendRangeCount(range.more, range.count, encoded);
+}
+
+std::size_t BodySize(const coord::PutResponse& put) {
+  return KeyValuesSize(PreviousOf(put));
+}
+
+void AppendBody(const coord::PutResponse& put, std::string* encoded) {
+  AppendKeyValues(etcdserverpb::PutResponse::kPrevKvFieldNumber, PreviousOf(put), encoded);
+}
+
+std::size_t BodySize(const coord::DeleteRangeResponse& deletion) {
+  return NumberSize(deletion.deleted) + KeyValuesSize(deletion.prev_kvs);
+}
+
+void AppendBody(const coord::DeleteRangeResponse& deletion, std::string* encoded) {
+  using Fields = etcdserverpb::DeleteRangeResponse;
+  FieldWriter(encoded, NumberSize(deletion.deleted)).Number(Fields::kDeletedFieldNumber, deletion.deleted);
+  AppendKeyValues(Fields::kPrevKvsFieldNumber, deletion.prev_kvs, encoded);
+}
+
+template <class Response>
+std::string EncodeWithHeader(const etcdserverpb::ResponseHeader& header, const Response& response) {
+  std::string encoded;
+  encoded.reserve(LengthDelimitedSize(HeaderSize(header)) + BodySize(response));
+  AppendResponseHeader(header, &encoded);
+  AppendBody(response, &encoded);
+  return encoded;
+}
+
+// Whether the operation made a record, and so took a revision.
+bool HasWritten(const coord::ResponseOp& operation) {
+  if (const auto* deletion = std::get_if<coord::DeleteRangeResponse>(&operation)) return deletion->deleted > 0;
+  if (const auto* nested = std::get_if<std::shared_ptr<const coord::TxnResponse>>(&operation)) {
+    return std::ranges::any_of((*nested)->responses, HasWritten);
+  }
+  return std::holds_alternative<coord::PutResponse>(operation);
+}
+
+// Encodes the operations of a transaction in their order. Each has a header with only a revision. Before the first
+// write, that is the revision with which the transaction began.
+class TxnEncoder {
+ public:
+  TxnEncoder(const coord::TxnResponse& txn, Revision revision) : final_revision_(revision) {
+    header_.set_revision(revision != 0 && std::ranges::any_of(txn.responses, HasWritten) ? revision - 1 : revision);
+  }
+
+  void Append(const etcdserverpb::ResponseHeader& header, const coord::TxnResponse& txn, std::string* encoded) {
+    AppendResponseHeader(header, encoded);
+    const std::int64_t succeeded = txn.succeeded ? 1 : 0;
+    FieldWriter(encoded, NumberSize(succeeded)).Number(etcdserverpb::TxnResponse::kSucceededFieldNumber, succeeded);
+
+    for (const coord::ResponseOp& operation : txn.responses) {
+      const auto* nested = std::get_if<std::shared_ptr<const coord::TxnResponse>>(&operation);
+      if (nested == nullptr && HasWritten(operation)) header_.set_revision(final_revision_);
+
+      // The alternatives of a ResponseOp have the same order in both forms.
+      const int field = etcdserverpb::ResponseOp::kResponseRangeFieldNumber + static_cast<int>(operation.index());
+      std::visit([&](const auto& response) { AppendOperation(field, response, encoded); }, operation);
+    }
+  }
+
+ private:
+  // Appends the two prefixes before a response of `size` bytes.
+  static void OpenOperation(int field, std::size_t size, std::string* encoded) {
+    constexpr std::size_t kSpareBytes = 256;  // For further small operations.
+    const std::size_t whole_size = LengthDelimitedSize(LengthDelimitedSize(size));
+    if (encoded->size() + whole_size > encoded->capacity())
+      encoded->reserve(encoded->size() + whole_size + kSpareBytes);
+
+    FieldWriter writer(encoded, whole_size - size);
+    writer.Open(etcdserverpb::TxnResponse::kResponsesFieldNumber, LengthDelimitedSize(size));
+    writer.Open(field, size);
+  }
+
+  template <class Response>
+  void AppendOperation(int field, const Response& response, std::string* encoded) {
+    OpenOperation(field, LengthDelimitedSize(HeaderSize(header_)) + BodySize(response), encoded);
+    AppendResponseHeader(header_, encoded);
+    AppendBody(response, encoded);
+  }
+
+  void AppendOperation(int field, const std::shared_ptr<const coord::TxnResponse>& nested, std::string* encoded) {
+    std::string inner;
+    Append(etcdserverpb::ResponseHeader(), *nested, &inner);
+    OpenOperation(field, inner.size(), encoded);
+    encoded->append(inner);
+    SlicedTask::CountWork(kCopyWork + inner.size() / kBytesPerWork);
+  }
+
+  const Revision final_revision_;
+  etcdserverpb::ResponseHeader header_;
+};
+
 }  // namespace
 
-std::string EncodeRangeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
+std::string EncodeResponse(const etcdserverpb::ResponseHeader& header, const coord::RangeResponse& response) {
+  return EncodeWithHeader(header, response);
+}
+
+std::string EncodeResponse(const etcdserverpb::ResponseHeader& header, const coord::DeleteRangeResponse& response) {
+  return EncodeWithHeader(header, response);
+}
+
+std::string EncodeResponse(const etcdserverpb::ResponseHeader& header, const coord::TxnResponse& response) {
   std::string encoded;
-  FieldWriter writer(&encoded, LengthDelimitedSize(HeaderSize(header)) + KeyValuesSize(response.kvs) +
-                                   NumberSize(response.more) + NumberSize(response.count));
-  writer.Header(header);
-  WriteKeyValues(response.kvs, writer);
-  WriteCount(response.more, response.count, writer);
+  TxnEncoder(response, header.revision()).Append(header, response, &encoded);
   return encoded;
 }
 
@@ -133,8 +257,8 @@ void AppendResponseHeader(const etcdserverpb::ResponseHeader& header, std::strin
 }
 
 void AppendRangeKeyValues(const std::vector<store::KeyValue>& kvs, std::string* encoded) {
-  FieldWriter writer(encoded, KeyValuesSize(kvs));
-  WriteKeyValues(kvs, writer);
+  encoded->reserve(encoded->size() + KeyValuesSize(kvs));
+  AppendKeyValues(etcdserverpb::RangeResponse::kKvsFieldNumber, kvs, encoded);
 }
 
 std::size_t EncodedSizeOf(const std::vector<store::KeyValue>& kvs) {
@@ -158,6 +282,35 @@ std::string EncodeRangeStreamResponse(std::string_view range_response) {
 
 std::size_t EncodedSizeOf(const coord::WatchEvent& event) {
   return LengthDelimitedSize(EventSize(event));
+}
+
+WatchMessages EncodeWatchEvents(const std::string& frame, std::size_t fragment_bytes,
+                                std::vector<coord::WatchEvent>* events) {
+  WatchMessages messages(1);
+  if (fragment_bytes == 0) {  // A growing string would copy the earlier values again.
+    std::size_t size = frame.size();
+    for (const coord::WatchEvent& event : *events) {
+      SlicedTask::CountWork(1);
+      size += EncodedSizeOf(event);
+    }
+    messages.back().reserve(size);
+  }
+  messages.back().append(frame);
+
+  for (coord::WatchEvent& listed : *events) {
+    const coord::WatchEvent event = std::move(listed);  // A million events must not be freed in one step.
+    const std::size_t size = EncodedSizeOf(event);
+    std::string& last = messages.back();
+    if (fragment_bytes != 0 && last.size() > frame.size() && last.size() + size >= fragment_bytes) {
+      // A field may come anywhere in a message, so the mark goes to the end.
+      FieldWriter(&last, NumberSize(1)).Number(etcdserverpb::WatchResponse::kFragmentFieldNumber, 1);
+      messages.push_back(frame);
+    }
+    AppendWatchEvent(event, &messages.back());
+    SlicedTask::CountWork(kCopyWork + size / kBytesPerWork);
+  }
+  for (; !events->empty(); events->pop_back()) SlicedTask::CountWork(1);
+  return messages;
 }
 
 void AppendWatchEvent(const coord::WatchEvent& event, std::string* encoded) {

@@ -40,7 +40,7 @@ TEST(WireEncoderTest, ARangeResponseIsWhatProtobufWrites) {
       etcdserverpb::RangeResponse expected;
       *expected.mutable_header() = header;
       ToWire(response, &expected);
-      EXPECT_TRUE(EncodeRangeResponse(header, response) == expected.SerializeAsString()) << count;
+      EXPECT_TRUE(EncodeResponse(header, response) == expected.SerializeAsString()) << count;
     }
   }
 }

@@ -8,6 +8,7 @@
 
 #include "base/time_units.h"
 #include "coord/errors.h"
+#include "env/run_in_slices.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
 
@@ -101,6 +102,24 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
   bool half_closed_ = false;
 };
 
+// A lease may have a million keys, so they are encoded in slices. Concatenated messages are parsed as one.
+void SendWithKeys(env::Executor& executor, const Reply& reply, const etcdserverpb::LeaseTimeToLiveResponse& answer,
+                  std::vector<std::string> keys) {
+  const auto encoded = std::make_shared<std::string>(answer.SerializeAsString());
+  auto encode = [encoded, keys = std::move(keys)]() mutable {
+    etcdserverpb::LeaseTimeToLiveResponse one_key;
+    one_key.add_keys();
+    for (std::string& key : keys) {
+      SlicedTask::CountWork(kCopyWork);
+      one_key.set_keys(0, std::exchange(key, {}));
+      one_key.AppendToString(encoded.get());
+    }
+  };
+  env::RunInSlices(executor, std::move(encode), [reply, encoded] {
+    if (reply.live()) reply.SendEncoded(std::move(*encoded));
+  });
+}
+
 }  // namespace
 
 void LeaseService::Grant(std::string_view message, const Reply& reply) {
@@ -156,11 +175,11 @@ void LeaseService::TimeToLive(std::string_view message, const Reply& reply) {
           if (lease.has_value()) {
             answer.set_ttl(lease->remaining_ttl);
             answer.set_grantedttl(lease->granted_ttl);
-            for (std::string& key : lease->keys) answer.add_keys(std::move(key));
+            SendWithKeys(wiring_.executor, reply, answer, std::move(lease->keys));
           } else {
             answer.set_ttl(-1);
+            reply.Send(answer);
           }
-          reply.Send(answer);
         });
   });
 }

@@ -7,6 +7,7 @@
 #include "base/limits/log_topics.h"
 #include "base/limits/refusals.h"
 #include "coord/errors.h"
+#include "env/run_in_slices.h"
 #include "frontend/etcd/calls/heartbeat_metadata.h"
 #include "frontend/etcd/common/errors.h"
 #include "frontend/etcd/kv/convert.h"
@@ -46,6 +47,15 @@ std::string InFull(const Status& status) {
   return std::string("rpc error: code = ") + code + " desc = " + status.message();
 }
 
+bool IsEncodedInOneStep(const std::vector<coord::WatchEvent>& events) {
+  std::uint64_t work = 0;
+  for (auto event = events.begin(); event != events.end() && work < 2 * kSliceWork; ++event) {
+    const std::size_t bytes = event->event.kv.value.size() + (event->prev_kv ? event->prev_kv->value.size() : 0);
+    work += kCopyWork + (event->event.kv.key.size() + bytes) / kBytesPerWork;
+  }
+  return work < 2 * kSliceWork;
+}
+
 bool IsEmptyRange(const coord::WatchRequest& request) {
   const bool from_key = request.end.size() == 1 && request.end[0] == '\0';
   return !request.end.empty() && !from_key && request.key >= request.end;
@@ -73,7 +83,7 @@ bool WatchStream::Serve(std::string_view message) {
   // A watch that is in a new one's way may yet be refused.
   const bool has_place = request.has_create_request() && !watches_.contains(wanted_id == 0 ? next_id_ : wanted_id) &&
                          watches_.size() < wiring_.options.watches_per_stream;
-  const bool cheap_progress = request.has_progress_request() && watches_.size() <= kManyWatches;
+  const bool cheap_progress = request.has_progress_request() && !is_encoding_ && watches_.size() <= kManyWatches;
   if (asked_ > 0 && !(whole && (has_place || cheap_progress))) return false;
   if (!whole) {
     End(MalformedRequest(request.GetTypeName()));
@@ -200,7 +210,7 @@ void WatchStream::WhenSynced(const std::vector<std::int64_t>& ids, std::function
                               [this, start, answer = std::move(answer),
                                alive = std::weak_ptr<const bool>(alive_)](std::optional<Revision> reached) {
                                 if (alive.expired() || call_ == nullptr) return;
-                                if (reached && *reached >= start) answer(*reached);
+                                if (reached && *reached >= start && !is_encoding_) answer(*reached);
                                 OnAnswered();
                               });
 }
@@ -266,33 +276,44 @@ void WatchStream::OnEvents(std::int64_t id, Revision revision, std::vector<coord
   }
   etcdserverpb::WatchResponse frame;  // what every fragment has before its events
   FillResponse(id, revision, &frame);
-  etcdserverpb::WatchResponse more;
-  more.set_fragment(true);
-  std::string encoded = frame.SerializeAsString();
-  if (!watch.fragment) {  // A growing string would copy the earlier values again.
-    std::size_t size = encoded.size();
-    for (const coord::WatchEvent& event : events) size += EncodedSizeOf(event);
-    encoded.reserve(size);
+  const std::size_t fragment_bytes = watch.fragment ? wiring_.options.max_request_bytes + kFragmentOverhead : 0;
+  if (IsEncodedInOneStep(events)) {
+    SendEvents(EncodeWatchEvents(frame.SerializeAsString(), fragment_bytes, &events), watch.fragment);
+    return;
   }
-  int held = 0;
-  for (const coord::WatchEvent& event : events) {
-    const std::size_t before = encoded.size();
-    AppendWatchEvent(event, &encoded);
-    ++held;
-    if (!watch.fragment || held < 2 || encoded.size() < wiring_.options.max_request_bytes + kFragmentOverhead) continue;
-    // This event opens the next fragment. A field may come anywhere in a message: the mark goes to the end.
-    std::string next = frame.SerializeAsString().append(encoded, before);
-    encoded.resize(before);
-    more.AppendToString(&encoded);
-    call_->Reserve(encoded.size());  // CanTake admitted the whole batch.
-    call_->Send(std::exchange(encoded, std::move(next)));
-    held = 1;
+
+  is_encoding_ = true;
+  const auto messages = std::make_shared<WatchMessages>();
+  auto encode = [messages, fragment_bytes, encoded_frame = frame.SerializeAsString(),
+                 large = std::make_shared<std::vector<coord::WatchEvent>>(std::move(events))] {
+    *messages = EncodeWatchEvents(encoded_frame, fragment_bytes, large.get());
+  };
+  ++asked_;  // Later requests wait, so that no reply to them overtakes the events.
+  env::RunInSlices(wiring_.executor, std::move(encode),
+                   [this, messages, is_fragmented = watch.fragment, alive = std::weak_ptr<const bool>(alive_)] {
+                     if (alive.expired() || call_ == nullptr) return;
+                     is_encoding_ = false;
+                     SendEvents(std::move(*messages), is_fragmented);
+                     for (const auto& [compacted_id, at] : std::exchange(compacted_while_encoding_, {}))
+                       OnCompacted(compacted_id, at);
+                     OnAnswered();
+                     wiring_.backend.ResumeWatches();
+                   });
+}
+
+void WatchStream::SendEvents(WatchMessages messages, bool is_fragmented) {
+  for (std::string& message : messages) {
+    if (call_ == nullptr) return;
+    if (is_fragmented) call_->Reserve(message.size());  // CanTake admitted the whole batch.
+    call_->Send(std::move(message));
   }
-  if (watch.fragment) call_->Reserve(encoded.size());
-  call_->Send(std::move(encoded));
 }
 
 void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
+  if (is_encoding_) {
+    compacted_while_encoding_.emplace_back(id, compact_revision);
+    return;
+  }
   if (call_ == nullptr || watches_.erase(id) == 0) return;
   CountWatches(call_);
   etcdserverpb::WatchResponse response;
@@ -303,7 +324,7 @@ void WatchStream::OnCompacted(std::int64_t id, Revision compact_revision) {
 }
 
 bool WatchStream::CanTake() const {
-  if (call_ == nullptr || call_->queued_bytes() > net::kCallQueueCapBytes) return false;
+  if (call_ == nullptr || is_encoding_ || call_->queued_bytes() > net::kCallQueueCapBytes) return false;
   if (call_->HasRoom(net::AnswerSize::kSmall)) return true;
   ScheduleCapacityPoll();
   return false;

@@ -26,6 +26,7 @@
 #include "frontend/etcd/calls/leader_monitor.h"
 #include "frontend/etcd/common/call_auth.h"
 #include "frontend/etcd/common/wiring.h"
+#include "frontend/etcd/kv/wire_encoder.h"
 #include "frontend/etcd/watch/watch_service.h"
 #include "net/http/grpc_server.h"
 
@@ -74,6 +75,7 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   void ArmProgressTimer();
   void ScheduleCapacityPoll() const;
   void Send(const etcdserverpb::WatchResponse& response);
+  void SendEvents(WatchMessages messages, bool is_fragmented);
   void FillResponse(std::int64_t id, Revision revision, etcdserverpb::WatchResponse* response) const;
   void End(const Status& status);
   void CountWatches(net::ServerCall* call);
@@ -88,7 +90,9 @@ class WatchStream final : public net::CallHandler, public coord::WatchSink, publ
   absl::btree_map<std::int64_t, Watch> watches_;  // by the id that the client knows
   std::int64_t counted_watches_ = 0;              // This stream's share of RequestCounters::watches.
   std::int64_t next_id_ = 0;
-  std::size_t asked_ = 0;  // of the backend, and not yet answered
+  std::size_t asked_ = 0;     // of the backend, and not yet answered
+  bool is_encoding_ = false;  // A large batch of events is being encoded in slices, and the stream takes no other.
+  std::vector<std::pair<std::int64_t, Revision>> compacted_while_encoding_;
   std::list<std::string> held_;
   std::size_t held_bytes_ = 0;
   env::TimerId progress_timer_ = 0;      // 0 = not running

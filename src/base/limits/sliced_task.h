@@ -20,7 +20,9 @@
 
 namespace quorate {
 
-// What some common steps cost, in the unit of CountWork. One unit is about 50 ns.
+inline constexpr std::uint64_t kNsPerWork = 50;  // About.
+
+// What some common steps cost, in the unit of CountWork.
 inline constexpr std::uint64_t kVisitWork = 2;       // Looks at one entry of an index or a list.
 inline constexpr std::uint64_t kCopyWork = 6;        // Copies, encodes or frees one key.
 inline constexpr std::uint64_t kChangeWork = 40;     // Writes or deletes one key.
@@ -49,6 +51,8 @@ class SlicedTask {
   bool RunSlice();  // Returns whether the body has returned.
   void Finish();    // Runs the rest of the body in one step.
 
+  std::uint64_t total_work() const { return earlier_work_ + used_work_; }
+
   static bool IsRunning();  // Whether the caller is inside the body of a task.
   static void CountWork(std::uint64_t work);
   // Ends the slice now, unless the task is being finished. REQUIRES IsRunning().
@@ -65,7 +69,8 @@ class SlicedTask {
   const std::uint64_t slice_work_;
   const std::function<void()> body_;
   std::unique_ptr<Stack> stack_;  // Null before the first slice and after the last one.
-  std::uint64_t used_work_ = 0;
+  std::uint64_t used_work_ = 0;   // In the latest slice.
+  std::uint64_t earlier_work_ = 0;
   bool is_finishing_ = false;
   bool is_finished_ = false;
 };

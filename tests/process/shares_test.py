@@ -1,0 +1,175 @@
+#!/usr/bin/python3
+"""Checks that one client or tenant can neither kill a node with a memory limit, nor take the share of another space."""
+import contextlib
+import json
+import os
+
+from capacity_test import NO_SPACE, CapacityCluster, add_values, add_znodes, cluster_on_volumes, fill
+from harness.capacity import memory_limit
+from harness.cluster import CommandFailed, assert_growth_below, run, wait_for
+from harness.etcd.messages import rpc
+from harness.space_client import SpaceClient, open_watch, refused
+from harness.work_meter import read_bytes_of
+from harness.zookeeper import wire as zk
+
+PREFIX = {"key": b"k/", "range_end": b"k0"}
+
+
+@contextlib.contextmanager
+def node_with_memory(mib):
+    with CapacityCluster(1) as cluster, memory_limit(cluster.members[0], mib):
+        cluster.start()
+        yield cluster
+
+
+def watch_of_previous_values_that_exceed_the_memory_is_cancelled_as_compacted():
+    with node_with_memory(160) as cluster:
+        client = SpaceClient(cluster.members[0].etcd)
+        for number in range(200):
+            client.put(b"k/%d" % number, os.urandom(1_000_000))
+        with_values, without_values = open_watch(client, **PREFIX, prev_kv=True), open_watch(client, **PREFIX)
+
+        revision = client.call("KV/DeleteRange", **PREFIX).header.revision
+
+        assert without_values.revisions_until(revision) == [revision] * 200
+        resumed = open_watch(client, **PREFIX, prev_kv=True, start_revision=revision)
+        for watch in (with_values, resumed):
+            answer = watch.next()
+            assert answer.canceled and answer.compact_revision >= revision and not answer.events, answer
+        client.put(b"later")
+
+
+def deletion_whose_previous_values_exceed_the_memory_is_refused():
+    with node_with_memory(128) as cluster:
+        client = SpaceClient(cluster.members[0].etcd)
+        client.put(b"first")
+        for first in range(0, 100_000, 125):
+            puts = [{"request_put": {"key": b"k/%d" % number, "value": bytes(600)}} for number in range(first, first + 125)]
+            wait_for("the puts", lambda puts=puts: client.call("KV/Txn", success=puts))
+
+        refused("delete fewer keys at once", client.call, "KV/DeleteRange", **PREFIX, prev_kv=True)
+        refused("delete fewer keys at once", client.call, "KV/Txn", success=[{"request_range": PREFIX}, {"request_put": {"key": b"last"}}])
+
+
+def oversized_transaction_is_refused_before_it_is_converted():
+    with CapacityCluster(1) as cluster:
+        cluster.start()
+        member = cluster.members[0]
+        client = SpaceClient(member.etcd)
+        client.put(b"k")
+        peak_before = member.resident_bytes(peak=True)
+
+        nested = rpc.RequestOp(request_range={})
+        for _ in range(3):
+            nested = rpc.RequestOp(request_txn={"success": [nested] * 26})
+
+        for operations in ([rpc.RequestOp(request_range={})] * 300_000, [nested] * 26):
+            refused("too many operations", client.call, "KV/Txn", success=operations)
+
+        assert_growth_below(20 << 20, peak_before, member.resident_bytes(peak=True))
+
+
+def snapshot_just_after_puts_reads_little_more_than_it_sends():
+    with CapacityCluster(1) as cluster:
+        cluster.start()
+        member = cluster.members[0]
+        client = SpaceClient(member.etcd)
+        client.put(b"k")
+        for _ in range(60):
+            client.call("KV/Txn", success=[{"request_put": {"key": os.urandom(8), "value": os.urandom(1_000)}} for _ in range(100)])
+        read_before = read_bytes_of(member.process.pid)
+
+        sent_bytes = sum(map(len, client.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", client.timeout)))
+
+        assert read_bytes_of(member.process.pid) - read_before < 4 * sent_bytes
+
+
+def leases_count_against_the_quota_of_their_space():
+    with CapacityCluster(1) as cluster:
+        cluster.start()
+        cluster.create("leaky", "--quota", "1MiB")
+        leaky = SpaceClient(cluster.members[0].etcd, "leaky")
+        leaky.put(b"k")
+
+        def grant_leases():
+            for _ in range(40):
+                grants = [leaky.call_async("Lease/LeaseGrant", TTL=3_600) for _ in range(500)]
+                errors = [grant.exception().details() for grant in grants if grant.exception()]
+                if errors:
+                    raise CommandFailed(errors[0])
+
+        refused(NO_SPACE, grant_leases)
+        SpaceClient(cluster.members[0].etcd).call("Lease/LeaseGrant", TTL=60)
+
+
+def tenant_that_fills_the_memory_is_refused_while_other_spaces_write():
+    with node_with_memory(256) as cluster:
+        cluster.put("default", "only", "old")
+        cluster.add_space()
+
+        fill(cluster, add_znodes)
+
+        default = SpaceClient(cluster.members[0].etcd)
+        for number in range(20):
+            default.call("KV/Put", key=b"only", value=b"%d" % number)
+        assert add_znodes(cluster)
+        wait_for("the doctor to name the tenant", lambda: "tenant" in cluster.doctor())
+        memory = {row["space"]: int(row.get("memory_bytes", 0)) for row in json.loads(cluster.quorate("top", "--json").stdout)["spaces"]}
+        assert memory["tenant"] > 50 << 20 and memory["default"] < 1 << 20, memory
+
+
+def tenant_that_fills_the_disk_spares_other_spaces_and_can_be_deleted():
+    with cluster_on_volumes(1, 200, "tmpfs") as cluster:
+        cluster.add_space()
+        accepted = fill(cluster, add_values)
+        SpaceClient(cluster.members[0].etcd).call("KV/Put", key=b"before", value=b"new")
+
+        assert "too full for a snapshot" in cluster.quorate("space", "delete", "tenant", "--confirm", "tenant").stdout
+
+        cluster.space = "default"
+        for _ in range(accepted // 2):
+            wait_for("the disk space to be free", lambda: not add_values(cluster))
+
+
+def recursive_watchers_share_the_notifications_of_a_closed_session():
+    with CapacityCluster(1) as cluster, contextlib.ExitStack() as stack:
+        cluster.start()
+        member, owner = cluster.members[0], cluster.zookeeper()
+        owner.ok(zk.create("/e"))
+        paths = [f"/e/{number:05}" for number in range(10_000)]
+        owner.all_ok(zk.create(path, b"", zk.OPEN, zk.EPHEMERAL) for path in paths)
+        watchers = [stack.enter_context(cluster.zookeeper()) for _ in range(500)]
+        for watcher in watchers:
+            watcher.ok(zk.add_watch("/e", zk.WATCH_RECURSIVE))
+        peak_before = member.resident_bytes(peak=True)
+
+        owner.close()
+
+        for watcher in (watchers[0], watchers[-1]):
+            assert sorted(event.path for event in watcher.events_so_far()) == paths
+        assert_growth_below(80 << 20, peak_before, member.resident_bytes(peak=True))
+
+
+def top_shows_the_cpu_time_of_a_busy_space():
+    with CapacityCluster(1) as cluster:
+        cluster.start()
+        cluster.create("busy")
+        busy = SpaceClient(cluster.members[0].etcd, "busy")
+        for number in range(200):
+            busy.put(b"k/%d" % number)
+
+        def busiest_space():
+            for _ in range(50):
+                busy.call("KV/Range", **PREFIX)
+            rows = json.loads(cluster.quorate("top", "--json").stdout)["spaces"]
+            return max(rows, key=lambda row: int(row.get("cpu_microseconds", 0)))["space"]
+
+        wait_for("the busy space to lead", lambda: busiest_space() == "busy")
+
+
+if __name__ == "__main__":
+    run([watch_of_previous_values_that_exceed_the_memory_is_cancelled_as_compacted, deletion_whose_previous_values_exceed_the_memory_is_refused,
+         oversized_transaction_is_refused_before_it_is_converted, snapshot_just_after_puts_reads_little_more_than_it_sends,
+         leases_count_against_the_quota_of_their_space, tenant_that_fills_the_memory_is_refused_while_other_spaces_write,
+         tenant_that_fills_the_disk_spares_other_spaces_and_can_be_deleted, recursive_watchers_share_the_notifications_of_a_closed_session,
+         top_shows_the_cpu_time_of_a_busy_space])
