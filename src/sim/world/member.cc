@@ -455,7 +455,7 @@ host::HostHooks Member::Surroundings() {
   };
   around.periodic_tasks = [this] { DoChores(); };
   around.wrap_machine = [this](coord::Machine& machine) {
-    return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_);
+    return ObserveMachine(id(), machine, monitor_, scheduler_, keyspace_, &life_->executor);
   };
   return around;
 }

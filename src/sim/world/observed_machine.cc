@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/lifetime_guard.h"
 #include "base/limits/sliced_task.h"
 #include "sim/trace/recorder.h"
 
@@ -30,12 +31,19 @@ class ObservedSink final : public replica::SnapshotSink {
 class ObservedMachine final : public replica::StateMachine {
  public:
   ObservedMachine(ReplicaId member, coord::Machine& machine, Monitor& monitor, const Scheduler& scheduler,
-                  const store::MemoryStorage& keyspace)
-      : member_(member), machine_(machine), monitor_(monitor), scheduler_(scheduler), keyspace_(keyspace) {}
+                  const store::MemoryStorage& keyspace, env::Executor* executor)
+      : member_(member),
+        machine_(machine),
+        monitor_(monitor),
+        scheduler_(scheduler),
+        keyspace_(keyspace),
+        executor_(executor) {}
 
   void Expect(std::span<const consensus::Entry* const> entries) override { machine_.Expect(entries); }
   std::optional<std::uint64_t> SliceWorkFor(const consensus::Entry& entry) override {
-    return machine_.SliceWorkFor(entry);
+    const std::optional<std::uint64_t> slice_work = machine_.SliceWorkFor(entry);
+    if (slice_work && *slice_work < kSliceWork && executor_ != nullptr) CheckAfterSlice(0);
+    return slice_work;
   }
   bool Prepare(const consensus::Entry& entry, const std::function<void()>& ready) override {
     const bool prepared = machine_.Prepare(entry, ready);
@@ -87,6 +95,28 @@ class ObservedMachine final : public replica::StateMachine {
   std::uint64_t StateHash() const override { return machine_.StateHash(); }
 
  private:
+  void CheckAfterSlice(std::uint64_t slice) {
+    executor_->Post(lifetime_.Guard([this, slice] {
+      constexpr std::uint64_t kSlicesPerCheck = 4;
+      if (!machine_.is_applying_long_command()) return;
+
+      if ((machine_.applied().value + slice) % kSlicesPerCheck == 0) CheckThatNothingIsHalfApplied();
+      CheckAfterSlice(slice + 1);
+    }));
+  }
+
+  // The Monitor checks the flushed state when the member next restarts.
+  void CheckThatNothingIsHalfApplied() {
+    monitor_.CompareState(member_, machine_);
+    machine_.FlushAll([](const Status&) {});
+
+    const coord::RangeRequest range{.key = "t", .end = "u"};  // The keys of the background's transactions and leases.
+    machine_.ReadRange(coord::Identity(), range, lifetime_.Guard([this, range](const Result<coord::Answer>& answer) {
+      if (!answer.ok()) return;
+      monitor_.OnRead(member_, range, std::get<coord::RangeAnswer>(answer->body).range, answer->revision, 0);
+    }));
+  }
+
   // Returns null for a space, because the trace has one lane per node and shows only the system group's entries.
   Recorder* TraceRecorder() const { return monitor_.of_a_space() ? nullptr : scheduler_.recorder(); }
 
@@ -95,15 +125,17 @@ class ObservedMachine final : public replica::StateMachine {
   Monitor& monitor_;
   const Scheduler& scheduler_;
   const store::MemoryStorage& keyspace_;
+  env::Executor* const executor_;
   LogIndex prepared_;
+  LifetimeGuard lifetime_;
 };
 
 }  // namespace
 
 std::unique_ptr<replica::StateMachine> ObserveMachine(ReplicaId member, coord::Machine& machine, Monitor& monitor,
-                                                      const Scheduler& scheduler,
-                                                      const store::MemoryStorage& keyspace) {
-  return std::make_unique<ObservedMachine>(member, machine, monitor, scheduler, keyspace);
+                                                      const Scheduler& scheduler, const store::MemoryStorage& keyspace,
+                                                      env::Executor* executor) {
+  return std::make_unique<ObservedMachine>(member, machine, monitor, scheduler, keyspace, executor);
 }
 
 }  // namespace quorate::sim
