@@ -141,7 +141,8 @@ void KvService::ReadWhenAnswerFits(Query query, bool serializable, AnswerSize si
     return shortcuts->ReadIfSmall(
         reply.context(), serializable, std::move(pending->query), [this, pending](auto&& result) {
           auto* large = std::get_if<worker::TooLarge<coord::Query>>(&result);
-          if (large == nullptr) return pending->Done(std::get<Result<coord::Answer>>(std::move(result)));
+          if (large == nullptr)
+            return pending->Done(std::get<Result<coord::Answer>>(std::forward<decltype(result)>(result)));
           WithCapacityFor(large->bytes, pending->reply, [this, pending, retry_query = std::move(large->request)] {
             wiring_.backend.Read(pending->reply.context(), coord::Query(retry_query),
                                  [pending](Result<coord::Answer> read) { pending->Done(std::move(read)); });
