@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <optional>
 #include <ranges>
-#include <set>
 
+#include "absl/container/flat_hash_set.h"
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -374,7 +374,7 @@ void AppliedWatchHub::StartLargeRevision() {
 
   // A sink that has been too slow for several watches at once gets them one at a time.
   std::vector<Watch*> taken;
-  std::set<const WatchSink*> slow_sinks;
+  absl::flat_hash_set<const WatchSink*> slow_sinks;  // It is never iterated.
   for (const auto& [next, handle] : before_large_ | std::views::take(limits_.queue_events)) {
     if (next != revision) break;
 

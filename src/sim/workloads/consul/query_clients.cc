@@ -84,7 +84,8 @@ void QueryClients::CheckResponse(const Query& query, const net::HttpResponse& re
 void QueryClients::MonitorBlockedQuery(const std::shared_ptr<Query>& query, Member& member) {
   const Index member_index = model().IndexAt(query->model_query, static_cast<Index>(member.machine().revision()));
   cluster_.scheduler().After(kPollIntervalNs, member.process(), [this, query, member_index, &member] {
-    if (query->responded) return;
+    // When its wait has expired, a query passes a read barrier, which takes as long as the member lacks a leader.
+    if (query->responded || cluster_.scheduler().now() >= query->waits_until_ns) return;
     if (member_index <= query->wait_index) return MonitorBlockedQuery(query, member);
     cluster_.monitor().Report("consul-blocking", query->model_query.target() + Numbered("index=", query->wait_index) +
                                                      Numbered(" stays blocked on member ", member.id().value) +
