@@ -58,7 +58,7 @@ void TreeReads::RunSliceSoon() {
   state_->buffer->engine().executor().Post(lifetime_.Guard([this] { RunSlice(); }));
 }
 
-// Apply starts anew after a snapshot, so it need not be woken.
+// ApplyQueue stops waiting when a snapshot is installed, so this does not wake it.
 void TreeReads::FailAll(const Status& status) {
   first_task_.reset();
   resume_apply_ = nullptr;
