@@ -1,10 +1,9 @@
 #include "coord/large_revision.h"
 
-#include <span>
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
-#include "base/limits/sliced_task.h"
 #include "base/time_units.h"
 #include "coord/kv/previous_value.h"
 
@@ -14,7 +13,7 @@ namespace {
 constexpr std::uint64_t kCollectedEventBytes = sizeof(WatchEvent) + 96;  // With its record and its encoding.
 constexpr std::uint64_t kMemoryWaitOfWatchNs = 100 * kMillisecond;
 constexpr int kMemoryWaitsOfWatchMax = 50;
-constexpr std::size_t kManyCollectedEvents = 32'768;  // A larger vector takes too long to grow.
+constexpr std::size_t kManyCollectedEvents = 32'768;  // More take too long to free.
 
 }  // namespace
 
@@ -24,7 +23,9 @@ LargeRevision::LargeRevision(store::Timeline& timeline, Revision revision, const
       limits_(limits),
       wake_(std::move(wake)),
       memory_(std::move(account)),
-      part_{.revision = revision} {}
+      part_{.revision = revision} {
+  previous_->retain_cache_hits = true;
+}
 
 void LargeRevision::Add(Watch* watch) {
   index_.Add(watch);
@@ -39,6 +40,10 @@ LargeRevision::Released LargeRevision::Release(Watch* watch, Released::Reason re
   index_.Remove(watch);
   Collected collected = std::move(collected_.extract(watch->handle).mapped());
   bytes_ -= collected.bytes;
+  if (empty() && planned_.size() + previous_->loaded.size() >= kManyCollectedEvents) {
+    timeline_.FreeLater(std::make_shared<const std::deque<store::Event>>(std::exchange(planned_, {})));
+    timeline_.FreeLater(std::exchange(previous_, nullptr));
+  }
   if (reason == Released::Reason::kComplete) return {watch, reason, std::move(collected.events)};
 
   if (collected.events.size() >= kManyCollectedEvents) {
@@ -49,31 +54,31 @@ LargeRevision::Released LargeRevision::Release(Watch* watch, Released::Reason re
 
 std::optional<LargeRevision::Released> LargeRevision::Step() {
   CHECK(!empty() && !is_loading_);
-  Watch* const last_watch = collected_.rbegin()->second.watch;
   if (size() > watches_max_ || revision() < keys().compact_revision()) {
-    return Release(last_watch, Released::Reason::kDeferred);
+    return Release(collected_.rbegin()->second.watch, Released::Reason::kDeferred);
   }
 
-  if (next_event_ == part_.events.size()) {
-    if (part_.is_last) return Release(collected_.begin()->second.watch, Released::Reason::kComplete);
-    LoadNextPart();
-    return std::nullopt;
-  }
+  if (phase_ == Phase::kPlanning) return Plan();
+  if (planned_.empty()) return Release(collected_.begin()->second.watch, Released::Reason::kComplete);
+  phase_ == Phase::kFindingPreviousValues ? FindPreviousValues() : CollectEvents();
+  return std::nullopt;
+}
 
-  if (planned_end_ == next_event_) PlanEvents();
+std::optional<LargeRevision::Released> LargeRevision::Plan() {
   const bool fits = (size() == 1 || bytes_ <= limits_.collected_bytes) && memory_.TryResize(bytes_);
-  if (!fits && size() == 1) {
+  if (!fits && size() > 1) {
+    watches_max_ = size() / 2;
+  } else if (!fits) {
     if (memory_.is_alone_in_account() || ++memory_waits_ > kMemoryWaitsOfWatchMax) {
-      return Release(last_watch, Released::Reason::kTooLarge);
+      return Release(collected_.begin()->second.watch, Released::Reason::kTooLarge);
     }
     WaitForMemory();
-    return std::nullopt;
-  }
-
-  if (!fits) {
-    watches_max_ = size() / 2;
-  } else if (!LoadPreviousValues()) {
-    CollectPlannedEvents();
+  } else if (next_in_part_ < part_.events.size()) {
+    PlanEvents();
+  } else if (!part_.is_last) {
+    LoadNextPart();
+  } else {
+    phase_ = Phase::kFindingPreviousValues;
   }
   return std::nullopt;
 }
@@ -96,7 +101,7 @@ void LargeRevision::LoadNextPart() {
                                if (!part.ok()) return;
 
                                part_ = *std::move(part);
-                               next_event_ = planned_end_ = 0;
+                               next_in_part_ = 0;
                                Wake();
                              }));
 }
@@ -107,25 +112,25 @@ void LargeRevision::Wake() const {
   wake();
 }
 
-// Chooses the events of the next step, and counts their memory.
+// Counts the memory of the next events.
 void LargeRevision::PlanEvents() {
-  std::size_t deliveries = 0;
-  std::uint64_t previous_bytes_in_all = 0;
-  while (planned_end_ < part_.events.size() && deliveries < limits_.pump_cost &&
-         previous_bytes_in_all < limits_.chunk_bytes) {
-    const store::Event& event = part_.events[planned_end_++];
+  for (std::size_t deliveries = 0; next_in_part_ < part_.events.size() && deliveries < limits_.pump_cost;) {
+    store::Event& event = part_.events[next_in_part_++];
     const std::uint64_t previous_bytes = IsWantedWithPrevious(event) ? PreviousBytes(keys(), event) : 0;
-    previous_bytes_in_all += previous_bytes;
 
+    const std::size_t deliveries_before = deliveries;
     index_.Find(event.kv.key.view(), [&](const Watch& watch) {
       if (!watch.Wants(event)) return;
       const std::uint64_t data_bytes =
           event.kv.key.size() + event.kv.value.size() + (watch.prev_kv ? previous_bytes : 0);
       const std::uint64_t bytes = kCollectedEventBytes + 2 * data_bytes;
-      collected_.at(watch.handle).bytes += bytes;
+      Collected& collected = collected_.at(watch.handle);
+      ++collected.planned_events;
+      collected.bytes += bytes;
       bytes_ += bytes;
       ++deliveries;
     });
+    if (deliveries != deliveries_before) planned_.push_back(std::move(event));
   }
 }
 
@@ -136,37 +141,43 @@ bool LargeRevision::IsWantedWithPrevious(const store::Event& event) const {
   return is_wanted;
 }
 
-// Returns whether a load has started.
-bool LargeRevision::LoadPreviousValues() {
-  for (const store::Event& event : std::span(part_.events).subspan(next_event_, planned_end_ - next_event_)) {
+void LargeRevision::FindPreviousValues() {
+  const std::size_t end = std::min(next_to_find_ + limits_.pump_events, planned_.size());
+  for (; next_to_find_ < end; ++next_to_find_) {
+    const store::Event& event = planned_[next_to_find_];
     if (IsWantedWithPrevious(event)) PreviousOf(keys(), event, previous_.get());
   }
-  if (previous_->missing.empty()) return false;
+  if (next_to_find_ < planned_.size()) return;
+
+  phase_ = Phase::kCollecting;
+  next_to_find_ = 0;
+  if (previous_->missing.empty()) return;
 
   is_loading_ = true;
   timeline_.Load(previous_, lifetime_.Guard([this](const Status& status) {
     is_loading_ = false;
     if (status.ok()) Wake();
   }));
-  return true;
 }
 
-void LargeRevision::CollectPlannedEvents() {
-  for (; next_event_ < planned_end_; ++next_event_) {
-    const store::Event& event = part_.events[next_event_];
+void LargeRevision::CollectEvents() {
+  for (std::size_t cost = 0; !planned_.empty() && cost < limits_.pump_cost; ++cost, planned_.pop_front()) {
+    const store::Event& event = planned_.front();
     const std::optional<store::KeyValue> previous =
         IsWantedWithPrevious(event) ? PreviousOf(keys(), event, previous_.get()) : std::nullopt;
+    if (!previous_->missing.empty()) {  // The load has failed, or the value has left the memory meanwhile.
+      phase_ = Phase::kFindingPreviousValues;
+      return;
+    }
 
     index_.Find(event.kv.key.view(), [&](const Watch& watch) {
       if (!watch.Wants(event)) return;
-      SlicedTask::CountWork(kCopyWork);
-      std::vector<WatchEvent>& events = collected_.at(watch.handle).events;
-      if (events.size() == kManyCollectedEvents)
-        events.reserve(events.size() + part_.events.size() + part_.records_left);
-      events.push_back({event, watch.prev_kv ? previous : std::nullopt});
+      Collected& collected = collected_.at(watch.handle);
+      collected.events.reserve(collected.planned_events);
+      collected.events.push_back({event, watch.prev_kv ? previous : std::nullopt});
+      ++cost;
     });
   }
-  previous_ = std::make_shared<store::ReadSet>();
 }
 
 }  // namespace quorate::coord

@@ -1,15 +1,17 @@
 // LargeRevision collects the events of one large revision for some watches, in bounded steps.
 //
 // A watch must get all events of a revision at once. One deletion can have a million events, or hundreds of megabytes
-// of previous values. LargeRevision reads such a revision in parts, and reserves the memory for each event before it
-// loads the previous value. If the memory runs short, it defers half of the watches, which start again later. If a
-// single watch does not fit, it refuses that watch, which then has got nothing of the revision.
+// of previous values. LargeRevision first reads such a revision in parts, and reserves the memory for each event.
+// If the memory runs short, it defers half of the watches, which start again later. If a single watch does not fit, it
+// refuses that watch, which then has got nothing of the revision. It then loads all previous values together, in the
+// order of the disk, and hands out the events.
 //
 // Runs on the space's strand.
 
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -54,15 +56,18 @@ class LargeRevision {
   struct Collected {
     Watch* watch = nullptr;
     std::vector<WatchEvent> events = {};
-    std::uint64_t bytes = 0;  // Also of the events that are planned.
+    std::size_t planned_events = 0;
+    std::uint64_t bytes = 0;  // Of the planned events.
   };
+  enum class Phase : std::uint8_t { kPlanning, kFindingPreviousValues, kCollecting };
 
   void LoadNextPart();
   void WaitForMemory();
   void Wake() const;
+  std::optional<Released> Plan();
   void PlanEvents();
-  bool LoadPreviousValues();
-  void CollectPlannedEvents();
+  void FindPreviousValues();
+  void CollectEvents();
   Released Release(Watch* watch, Released::Reason reason);
   bool IsWantedWithPrevious(const store::Event& event) const;
   store::Keyspace& keys() const { return timeline_.keyspace(store::Model::kEtcd); }
@@ -77,9 +82,11 @@ class LargeRevision {
   std::uint64_t bytes_ = 0;             // The sum over collected_.
   std::size_t watches_max_ = SIZE_MAX;  // The watches beyond this number are being deferred.
 
+  Phase phase_ = Phase::kPlanning;
   store::RevisionPart part_;
-  std::size_t next_event_ = 0;   // The events of part_ before this one are collected.
-  std::size_t planned_end_ = 0;  // Those before this one are counted in bytes_.
+  std::size_t next_in_part_ = 0;
+  std::deque<store::Event> planned_;  // The events that some watch wants, until they are collected.
+  std::size_t next_to_find_ = 0;      // In planned_.
   std::shared_ptr<store::ReadSet> previous_ = std::make_shared<store::ReadSet>();
   bool is_loading_ = false;  // Also while it waits for memory.
   int memory_waits_ = 0;

@@ -134,6 +134,7 @@ class GroupMachine final : public Machine {
     return state_->sessions.Find(id, with_keys, state_->cluster_time.known());
   }
   std::vector<std::int64_t> Leases() const override { return state_->sessions.All(); }
+  std::size_t lease_count() const override { return state_->sessions.lease_count(); }
   std::vector<SessionId> NativeSessions() const override { return state_->sessions.AllNative(); }
   std::optional<std::uint64_t> LastSequence(SessionId session) const override {
     return state_->sessions.LastSequence(session);

@@ -161,6 +161,7 @@ class Machine : public replica::StateMachine {
   virtual Result<TxnResponse> ReadTxn(const TxnRequest& request) const = 0;  // REQUIRES IsReadOnly(request)
   virtual std::optional<LeaseInfo> Lease(std::int64_t id, bool with_keys) const = 0;
   virtual std::vector<std::int64_t> Leases() const = 0;
+  virtual std::size_t lease_count() const = 0;
   virtual std::vector<SessionId> NativeSessions() const = 0;  // Includes the sessions of ZooKeeper clients.
   // The last command of a native session that had its turn; empty: no such session.
   virtual std::optional<std::uint64_t> LastSequence(SessionId session) const = 0;

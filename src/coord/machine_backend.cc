@@ -356,29 +356,39 @@ Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const
   return AnswerBody(machine().ReadBytes(body));
 }
 
-void MachineBackend::RunQuery(const Identity& identity, LeaseQuery&& query, ReadCallback&& done) {
-  const auto answer = std::make_shared<Result<Answer>>(Answer());
-  auto read = [&machine = machine(), identity, query, answer] {
-    const Access& access = machine.access();
-    const Status allowed = query.with_keys ? access.CheckLeaseKeys(identity, query.id) : access.CheckUser(identity);
-    *answer =
-        allowed.ok() ? Result<Answer>(Answer{machine.revision(), machine.Lease(query.id, query.with_keys)}) : allowed;
-  };
-  auto send = [answer, done = std::move(done)](const Status& status) {
-    done(status.ok() ? std::move(*answer) : Result<Answer>(status));
-  };
-
-  if (query.with_keys) {
-    machine().tree_reads().Run(std::move(read), std::move(send));
-  } else {
-    read();
-    send(Status::Ok());
-  }
+void MachineBackend::ReadTrees(std::function<Result<AnswerBody>(const Machine&)> read, ReadCallback&& done) {
+  const auto body = std::make_shared<Result<AnswerBody>>(AnswerBody());
+  Machine& state = machine();
+  state.tree_reads().Run([&state, body, read = std::move(read)] { *body = read(state); },
+                         [&state, body, done = std::move(done)](const Status& status) {
+                           if (status.ok() && body->ok()) {
+                             done(Answer{state.revision(), *std::move(*body)});
+                           } else {
+                             done(status.ok() ? body->status() : status);
+                           }
+                         });
 }
 
-Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity& identity, const LeasesQuery&) {
-  RETURN_IF_ERROR(machine().access().CheckAllLeases(identity));
-  return AnswerBody(machine().Leases());
+void MachineBackend::RunQuery(const Identity& identity, LeaseQuery&& query, ReadCallback&& done) {
+  if (!query.with_keys) {
+    const Status allowed = machine().access().CheckUser(identity);
+    allowed.ok() ? done(Answer{machine().revision(), machine().Lease(query.id, false)}) : done(allowed);
+    return;
+  }
+
+  auto read = [identity, id = query.id](const Machine& state) -> Result<AnswerBody> {
+    RETURN_IF_ERROR(state.access().CheckLeaseKeys(identity, id));
+    return AnswerBody(state.Lease(id, /*with_keys=*/true));
+  };
+  ReadTrees(std::move(read), std::move(done));
+}
+
+void MachineBackend::RunQuery(const Identity& identity, LeasesQuery&&, ReadCallback&& done) {
+  auto read = [identity](const Machine& state) -> Result<AnswerBody> {
+    RETURN_IF_ERROR(state.access().CheckAllLeases(identity));
+    return AnswerBody(state.Leases());
+  };
+  ReadTrees(std::move(read), std::move(done));
 }
 
 Result<AnswerBody> MachineBackend::EvaluateQuery(const Identity&, const MembersQuery&) {

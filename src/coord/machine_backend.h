@@ -64,7 +64,6 @@ class MachineBackend : public Backend {
   // `caught_up`: a read barrier has passed since the request arrived, so a refusal is not due to lag.
   void ProposeWithRetry(const RequestContext& context, Command&& command, int attempts, bool caught_up, Done&& done);
 
-  Result<AnswerBody> EvaluateQuery(const Identity& identity, const LeasesQuery&);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const MembersQuery&);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const StatusQuery&);
   Result<AnswerBody> EvaluateQuery(const Identity& identity, const AuthQuery&);
@@ -81,11 +80,13 @@ class MachineBackend : public Backend {
   using ReadCallback = std::function<void(Result<Answer>)>;
   void ReadNow(const Credential& credential, Query&& query, ReadCallback&& done);
   void ReadWhenUnlocked(const RequestContext& context, Query&& query, ReadCallback&& done);
+  void ReadTrees(std::function<Result<AnswerBody>(const Machine&)> read, ReadCallback&& done);  // See TreeReads.
   void RunQuery(const Identity& identity, PartQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, RangeQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, TxnQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, HashQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, LeaseQuery&& query, ReadCallback&& done);
+  void RunQuery(const Identity& identity, LeasesQuery&&, ReadCallback&& done);
   void RunQuery(const Identity& identity, TokenQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, LocksQuery&& query, ReadCallback&& done);
   void RunQuery(const Identity& identity, AwaitTicket&& query, ReadCallback&& done);

@@ -44,93 +44,95 @@ bool AddsData(const coord::CommandBody& body, const coord::Machine& machine) {
   return txn == nullptr || !WritesOnlyTheLedger(*txn);
 }
 
-// Each deleted key gets a record and an event until the next flush. Counting the keys is skipped if all would fit.
-std::uint64_t WorkingBytesOf(const coord::DeleteRangeRequest& deletion, const coord::Machine& machine,
-                             std::uint64_t enough_bytes) {
-  constexpr std::uint64_t kDeletedKeyBytes = 150;
-  if (deletion.end.empty()) return 0;
-  const store::KeyspaceStats keyspace = machine.stats().keyspace;
-  const std::uint64_t key_bytes = kDeletedKeyBytes + keyspace.index_bytes / std::max<std::uint64_t>(keyspace.keys, 1);
-  if (keyspace.live_keys * key_bytes <= enough_bytes) return 0;
-
-  coord::RangeRequest range;
-  range.key = deletion.key;
-  range.end = deletion.end;
-  range.count_only = true;
-  const Result<coord::RangeResponse> counted = machine.Range(range);
-  return counted.ok() ? static_cast<std::uint64_t>(counted->count) * key_bytes : 0;
-}
-
-// Returns the largest deletion of the transaction, because its ranges may overlap.
-std::uint64_t WorkingBytesOf(const coord::TxnRequest& txn, const coord::Machine& machine, std::uint64_t enough_bytes) {
-  std::uint64_t bytes = 0;
+// Calls `visit` with each range that a command may read or delete.
+void ForEachRange(const coord::TxnRequest& txn, const auto& visit) {
   for (const std::vector<coord::RequestOp>* branch : {&txn.success, &txn.failure}) {
     for (const coord::RequestOp& operation : *branch) {
-      if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&operation))
-        bytes = std::max(bytes, WorkingBytesOf(*deletion, machine, enough_bytes));
+      if (const auto* range = std::get_if<coord::RangeRequest>(&operation)) visit(*range);
+      if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&operation)) visit(*deletion);
       const auto* nested = std::get_if<std::shared_ptr<const coord::TxnRequest>>(&operation);
-      if (nested != nullptr && *nested != nullptr)
-        bytes = std::max(bytes, WorkingBytesOf(**nested, machine, enough_bytes));
+      if (nested != nullptr && *nested != nullptr) ForEachRange(**nested, visit);
     }
   }
-  return bytes;
 }
 
-// Machine::ReadBytes looks only at the first keys of a range. This bounds what the others add to the answer.
-std::uint64_t UnseenAnswerBytesOf(coord::RangeRequest range, const coord::Machine& machine) {
-  constexpr std::int64_t kSeenKeysMin = 16'384;
-  constexpr std::uint64_t kReturnedKeyBytes = 250;  // Besides its record.
-  const bool is_short = range.end.empty() || range.count_only || (range.limit > 0 && range.limit <= kSeenKeysMin);
-  if (is_short || machine.CountIndexEntries(range) <= kSeenKeysMin) return 0;
-
-  const bool returns_values = !range.keys_only;
-  range = {.key = range.key, .end = range.end, .revision = range.revision, .count_only = true};
-  const Result<coord::RangeResponse> counted = machine.Range(range);
-  if (!counted.ok() || counted->count <= kSeenKeysMin) return 0;
-
-  const std::uint64_t value_bytes = returns_values ? std::min(machine.size_bytes(), coord::kReadBytesMax) : 0;
-  return (2 * value_bytes) + (static_cast<std::uint64_t>(counted->count) * kReturnedKeyBytes);
-}
-
-std::uint64_t UnseenAnswerBytesOf(const coord::DeleteRangeRequest& deletion, const coord::Machine& machine) {
-  return deletion.prev_kv ? UnseenAnswerBytesOf(coord::RangeRequest{.key = deletion.key, .end = deletion.end}, machine)
-                          : 0;
-}
-
-std::uint64_t UnseenAnswerBytesOf(const coord::TxnRequest& txn, const coord::Machine& machine) {
-  std::uint64_t bytes = 0;
-  for (const std::vector<coord::RequestOp>* branch : {&txn.success, &txn.failure}) {
-    for (const coord::RequestOp& operation : *branch) {
-      if (const auto* range = std::get_if<coord::RangeRequest>(&operation))
-        bytes += UnseenAnswerBytesOf(*range, machine);
-      if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&operation)) {
-        bytes += UnseenAnswerBytesOf(*deletion, machine);
-      }
-      const auto* nested = std::get_if<std::shared_ptr<const coord::TxnRequest>>(&operation);
-      if (nested != nullptr && *nested != nullptr) bytes += UnseenAnswerBytesOf(**nested, machine);
-    }
+// Estimates the memory that a command on etcd's keys takes while it is applied and answered.
+class WorkingBytesEstimate {
+ public:
+  explicit WorkingBytesEstimate(const coord::Machine& machine) : machine_(machine) {
+    const store::KeyspaceStats keyspace = machine.stats().keyspace;
+    all_keys_ = keyspace.keys;
+    name_bytes_ = keyspace.index_bytes / std::max<std::uint64_t>(keyspace.keys, 1);
   }
-  return bytes;
-}
 
-// The values that a command returns are held once as records, and once encoded.
-std::uint64_t AnswerBytesOf(const coord::CommandBody& body, const coord::Machine& machine) {
-  std::uint64_t unseen_bytes = 0;
-  if (const auto* txn = std::get_if<coord::TxnRequest>(&body)) unseen_bytes = UnseenAnswerBytesOf(*txn, machine);
-  if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&body)) {
-    unseen_bytes = UnseenAnswerBytesOf(*deletion, machine);
+  // Of a command that deletes and returns all keys. It counts no range.
+  std::uint64_t WorstBytes() const {
+    return (all_keys_ * (kDeletedKeyBytes + name_bytes_ + kReturnedKeyBytes)) + (2 * coord::kReadBytesMax);
   }
-  return std::max(2 * machine.ReadBytes(body), unseen_bytes);
-}
 
-std::uint64_t WorkingBytesOfCommand(const coord::CommandBody& body, coord::Machine& machine,
-                                    std::uint64_t enough_bytes) {
-  if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&body))
-    return WorkingBytesOf(*deletion, machine, enough_bytes);
-  if (const auto* txn = std::get_if<coord::TxnRequest>(&body)) return WorkingBytesOf(*txn, machine, enough_bytes);
-  if (const auto* change = std::get_if<coord::ChangeConsul>(&body))
-    return coord::consul::WorkingBytesOf(machine.consul().store(), *change);
-  return 0;
+  void Add(const coord::DeleteRangeRequest& deletion) {
+    const std::uint64_t keys = CountKeys({.key = deletion.key, .end = deletion.end});
+    deleted_keys_ = std::max(deleted_keys_, keys);  // The ranges may overlap.
+    if (deletion.prev_kv) AddReturnedKeys(keys, /*with_values=*/true);
+  }
+
+  void Add(const coord::RangeRequest& range) {
+    if (range.count_only) return;
+
+    // Counting at an old revision would visit each key.
+    const std::uint64_t keys = range.revision > 0 && !range.end.empty()
+                                   ? machine_.CountIndexEntries(range)
+                                   : CountKeys({.key = range.key, .end = range.end});
+    AddReturnedKeys(range.limit > 0 ? std::min<std::uint64_t>(keys, range.limit) : keys, !range.keys_only);
+  }
+
+  std::uint64_t BytesOf(const coord::CommandBody& body) const {
+    // The values are held once as records, and once encoded.
+    const std::uint64_t value_bytes =
+        returns_many_values_ ? std::min(machine_.size_bytes(), coord::kReadBytesMax) : machine_.ReadBytes(body);
+    return (deleted_keys_ * (kDeletedKeyBytes + name_bytes_)) + (returned_keys_ * kReturnedKeyBytes) +
+           (2 * value_bytes);
+  }
+
+ private:
+  static constexpr std::uint64_t kDeletedKeyBytes = 150;   // Its record and its event, until the next flush.
+  static constexpr std::uint64_t kReturnedKeyBytes = 250;  // Besides its record.
+
+  std::uint64_t CountKeys(coord::RangeRequest range) const {
+    if (range.end.empty()) return 1;
+
+    range.count_only = true;
+    const Result<coord::RangeResponse> counted = machine_.Range(range);
+    return counted.ok() ? static_cast<std::uint64_t>(counted->count) : 0;
+  }
+
+  void AddReturnedKeys(std::uint64_t keys, bool with_values) {
+    returned_keys_ += keys;
+    returns_many_values_ = returns_many_values_ || (with_values && keys > store::kLowerBoundEntriesMax);
+  }
+
+  const coord::Machine& machine_;
+  std::uint64_t all_keys_ = 0;
+  std::uint64_t name_bytes_ = 0;  // On average.
+  std::uint64_t deleted_keys_ = 0;
+  std::uint64_t returned_keys_ = 0;
+  bool returns_many_values_ = false;  // Machine::ReadBytes would miss some of them.
+};
+
+bool FitsInto(std::uint64_t left_bytes, const coord::CommandBody& body, coord::Machine& machine) {
+  if (const auto* change = std::get_if<coord::ChangeConsul>(&body)) {
+    return coord::consul::WorkingBytesOf(machine.consul().store(), *change) <= left_bytes;
+  }
+  if (!coord::Plan(body).may_be_long()) return true;
+
+  WorkingBytesEstimate estimate(machine);
+  if (estimate.WorstBytes() <= left_bytes) return true;
+
+  if (const auto* deletion = std::get_if<coord::DeleteRangeRequest>(&body)) estimate.Add(*deletion);
+  if (const auto* txn = std::get_if<coord::TxnRequest>(&body)) {
+    ForEachRange(*txn, [&estimate](const auto& range) { estimate.Add(range); });
+  }
+  return estimate.BytesOf(body) <= left_bytes;
 }
 
 }  // namespace
@@ -166,9 +168,7 @@ Status GrowthGuard::CheckWorkingMemory(const coord::CommandBody& body, coord::Ma
   // A small deletion must work even when nothing is left.
   const std::uint64_t left_bytes =
       std::max(memory_left_bytes_->load(std::memory_order_relaxed), WorkingMemory::kGuaranteedBytes);
-  const bool may_exceed = left_bytes < 4 * coord::kReadBytesMax && coord::Plan(body).may_be_long();
-  const std::uint64_t answer_bytes = may_exceed ? AnswerBytesOf(body, machine) : 0;
-  if (answer_bytes + WorkingBytesOfCommand(body, machine, left_bytes) <= left_bytes) return Status::Ok();
+  if (FitsInto(left_bytes, body, machine)) return Status::Ok();
 
   return Status::ResourceExhausted(
       "quorate: there is not enough memory to change so much in one step: delete fewer keys at once, or raise the "

@@ -1,9 +1,10 @@
-// ByteQueue: output waiting for its turn, as the strings it came in; only a very large string is copied
-// before it goes to the socket's buffer. Thread rule: the owner's.
+// ByteQueue holds output that waits for its turn, as the strings in which it came. It copies nothing before the bytes
+// go to the socket's buffer. Not thread-safe.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,11 +17,6 @@ class ByteQueue {
  public:
   void Push(std::string bytes) {
     if (bytes.empty()) return;
-    // A chunk is freed only as a whole. Without the split, size() could be far below the memory that the queue holds.
-    if (bytes.size() > kChunkBytesMax) {
-      for (std::size_t at = 0; at < bytes.size(); at += kChunkBytesMax) Push(bytes.substr(at, kChunkBytesMax));
-      return;
-    }
     size_ += bytes.size();
     chunks_.reserve(2);  // a message comes as its prefix and its body
     chunks_.push_back(std::move(bytes));
@@ -30,7 +26,7 @@ class ByteQueue {
     CHECK(count <= size_) << count << " of " << size_;
     size_ -= count;
     while (count > 0) {
-      const std::string& chunk = chunks_[head_];
+      std::string& chunk = chunks_[head_];
       const std::size_t part = std::min(count, chunk.size() - offset_);
       out.append(chunk.data() + offset_, part);
       offset_ += part;
@@ -39,6 +35,8 @@ class ByteQueue {
         if (size_ != 0) std::string().swap(chunks_[head_]);  // gives the memory back, which an assignment would not do
         ++head_;
         offset_ = 0;
+      } else if (offset_ / kReleasedBytes != (offset_ - part) / kReleasedBytes) {
+        ReleasePages(std::span(chunk).first(offset_));
       }
     }
     if (size_ == 0) Clear();
@@ -51,8 +49,12 @@ class ByteQueue {
   std::size_t size() const { return size_; }
 
  private:
-  static constexpr std::size_t kChunkBytesMax = (2 << 20) - 1;  // With its terminator, a chunk fills an allocation.
-  static constexpr std::size_t kKeptChunks = 16;                // of a long stream's place for them once it is empty
+  // A chunk is freed only as a whole, so size() could be far below the memory that the queue holds. The popped part of
+  // a large chunk therefore goes back to the system, in steps of this size.
+  static constexpr std::size_t kReleasedBytes = 2 << 20;
+  static constexpr std::size_t kKeptChunks = 16;  // of a long stream's place for them once it is empty
+
+  static void ReleasePages(std::span<char> popped);
 
   std::vector<std::string> chunks_;
   std::size_t head_ = 0;    // the first chunk not wholly popped

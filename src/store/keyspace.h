@@ -144,6 +144,7 @@ struct RangeResult {
 
 // Whether a size may be too low if its range has many keys. That bounds the time to compute it.
 enum class SizePrecision : std::uint8_t { kExact, kLowerBound };
+inline constexpr std::size_t kLowerBoundEntriesMax = 16'384;  // A lower bound counts only this many keys of a range.
 
 struct KeyspaceStats {
   std::uint64_t keys = 0;  // Keys with retained history, including deleted keys.

@@ -13,8 +13,6 @@
 namespace quorate::store {
 namespace {
 
-constexpr std::size_t kLowerBoundEntriesMax = 16'384;
-
 std::string CompactRevisionKey(Model model) {
   std::string key(kCompactRevisionKey);
   if (model != Model::kEtcd) key += static_cast<char>(model);

@@ -34,11 +34,11 @@ class EtcdData:
     def __init__(self, address: str, size: int) -> None:
         self.address, self.size = address, size
         self.random = random.Random(size)
-        self.etcd = self.connect()
         self.filled_revision = self.deletion_revision = 0
+        self.reconnect()
 
-    def connect(self) -> SpaceClient:
-        return SpaceClient(self.address, timeout=10 * PATIENCE_SECONDS)
+    def reconnect(self) -> None:
+        self.etcd = SpaceClient(self.address, timeout=10 * PATIENCE_SECONDS)
 
     def shuffled_names(self) -> list[str]:
         return [f"{number:07}" for number in self.random.sample(range(self.size), self.size)]
@@ -73,7 +73,7 @@ class EtcdData:
 
     def download_snapshot(self) -> None:
         pieces = self.etcd.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", self.etcd.timeout)
-        assert sum(map(len, pieces)) > 2 * self.size * VALUE_BYTES
+        assert sum(map(len, pieces)) > self.size * VALUE_BYTES
 
     def delete_prefix(self) -> None:
         response = self.etcd.call("KV/DeleteRange", **KEYS)
@@ -90,27 +90,26 @@ class EtcdData:
 
 
 class Data(EtcdData):
-    """Adds `size` children of /p, and as many of Consul's keys under c/."""
+    """Can add `size` children to a znode, and as many of Consul's keys under c/."""
 
     def __init__(self, address: str, zookeeper_address: str, consul_address: str, size: int) -> None:
-        super().__init__(address, size)
         self.zookeeper_address, self.consul_address = zookeeper_address, consul_address
-        self.owner: Any = None
+        super().__init__(address, size)
+
+    def reconnect(self) -> None:
+        super().reconnect()
+        self.open_session()
 
     def open_session(self) -> None:
         self.owner = wait_for("a session", lambda: zk.Connection(self.zookeeper_address))
 
     def add_znodes(self, parent: str, mode: int) -> None:
-        self.open_session()
+        self.open_session()  # The earlier one may have expired.
         self.owner.ok(zk.create(parent))
         for names in batches(self.shuffled_names(), 500):
             self.owner.ok(zk.multi([zk.create(f"{parent}/{name}", b"v", zk.OPEN, mode) for name in names]))
 
-    def fill(self) -> None:
-        super().fill()
-        self.add_znodes("/p", zk.PERSISTENT)
-        self.owner.close()
-
+    def add_consul_keys(self) -> None:
         value = base64.b64encode(bytes(VALUE_BYTES)).decode()
         with consul.Connection(self.consul_address) as connection:
             for names in batches(self.shuffled_names(), CONSUL_OPERATIONS_MAX):
@@ -146,7 +145,7 @@ class Request(NamedTuple):
     growth: Growth
     send: Callable[[Any], object]
     is_cold: bool = False  # The server restarts before the request, so that no value is cached.
-    prepare: Callable[[Any], object] = lambda data: None  # It is not measured.
+    fill: Callable[[Any], object] = lambda data: None  # Adds data before that restart.
 
 
 FLAT, LINEAR = Growth
@@ -178,22 +177,24 @@ ETCD_REQUESTS = [
     Request("revoke a lease", LINEAR, EtcdData.revoke_lease),
 ]
 ZOOKEEPER_REQUESTS = [
-    Request("get one znode", FLAT, lambda data: data.owner.ok(zk.get_data("/p/0000007")), is_cold=True, prepare=Data.open_session),
+    Request("get one znode", FLAT, lambda data: data.owner.ok(zk.get_data("/p/0000007")), is_cold=True,
+            fill=lambda data: data.add_znodes("/p", zk.PERSISTENT)),
     Request("get the status of a parent", FLAT, lambda data: data.owner.ok(zk.exists("/p"))),
     Request("set one znode", FLAT, lambda data: data.owner.ok(zk.set_data("/p/0000007", b"new"))),
     Request("create and delete one child", FLAT, lambda data: data.owner.ok(zk.multi([zk.create("/p/new"), zk.delete("/p/new")]))),
     Request("count the descendants of a znode", LINEAR, lambda data: data.owner.ok(zk.get_all_children_number("/p"))),
     Request("list the children of a znode", LINEAR, lambda data: data.list_znodes(zk.get_children("/p"))),
     Request("list the ephemeral znodes of a session", LINEAR, lambda data: data.list_znodes(zk.get_ephemerals("/e")),
-            prepare=lambda data: data.add_znodes("/e", zk.EPHEMERAL)),
+            fill=lambda data: data.add_znodes("/e", zk.EPHEMERAL)),
     Request("close a session with its ephemeral znodes", LINEAR, Data.close_session),
 ]
 CONSUL_REQUESTS = [
-    Request("get one of Consul's keys", FLAT, lambda data: data.list_consul_keys("c/0000007", 1), is_cold=True),
+    Request("get one of Consul's keys", FLAT, lambda data: data.list_consul_keys("c/0000007", 1), is_cold=True, fill=Data.add_consul_keys),
     Request("put one of Consul's keys", FLAT, lambda data: data.consul("PUT", "kv/c/0000007", b"new")),
     Request("list Consul's folders", LINEAR, lambda data: data.list_consul_keys("?keys&separator=/", 1)),
     Request("list the names of Consul's keys", LINEAR, lambda data: data.list_consul_keys("c/?keys", data.size)),
     Request("list Consul's keys", LINEAR, lambda data: data.list_consul_keys("c/?recurse", data.size)),
+    Request("download a snapshot with znodes and Consul's keys", LINEAR, EtcdData.download_snapshot),
     Request("delete Consul's keys", LINEAR, lambda data: data.consul("DELETE", "kv/c/?recurse")),
 ]
 REQUESTS = [*ETCD_REQUESTS, *ZOOKEEPER_REQUESTS, *CONSUL_REQUESTS]
@@ -207,11 +208,11 @@ def measure_each(requests: list[Request], data: EtcdData, meter: WorkMeter, rest
 
     data.fill()
     for request in requests:
+        request.fill(data)
         if request.is_cold:
             restart()
-            data.etcd = data.connect()
+            data.reconnect()
             data.range(1, key=b"later")
-        request.prepare(data)
         yield request, meter.measure(pid(), functools.partial(send_and_settle, request))
 
 

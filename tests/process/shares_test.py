@@ -3,13 +3,18 @@
 import contextlib
 import json
 import os
+import signal
+import socket
+import ssl
 
 from capacity_test import NO_SPACE, CapacityCluster, add_values, add_znodes, cluster_on_volumes, fill
 from harness.capacity import memory_limit
-from harness.cluster import CommandFailed, assert_growth_below, run, wait_for
+from harness.certificates import Ca
+from harness.cluster import PATIENCE_SECONDS, SANITIZER_FLAGS, Cluster, CommandFailed, assert_growth_below, free_ports, run, wait_for
 from harness.etcd.messages import rpc
 from harness.space_client import SpaceClient, open_watch, refused
-from harness.work_meter import read_bytes_of
+from harness.suite import Skipped
+from harness.work_meter import WorkMeter, read_bytes_of
 from harness.zookeeper import wire as zk
 
 PREFIX = {"key": b"k/", "range_end": b"k0"}
@@ -150,6 +155,57 @@ def recursive_watchers_share_the_notifications_of_a_closed_session():
         assert_growth_below(80 << 20, peak_before, member.resident_bytes(peak=True))
 
 
+def passwords_of_departed_clients_are_not_checked():
+    """Checking them all would take over five minutes, which is longer than the last login waits."""
+    with CapacityCluster(1, "--bcrypt-cost", "14") as cluster:
+        cluster.start()
+        client = SpaceClient(cluster.members[0].etcd)
+        client.put(b"k")
+        client.call("Auth/UserAdd", "AuthUserAdd", name="root", password="secret")
+        client.call("Auth/UserGrantRole", "AuthUserGrantRole", user="root", role="root")
+        client.call("Auth/AuthEnable")
+
+        impatient = SpaceClient(cluster.members[0].etcd, timeout=0.5)
+        logins = [impatient.call_async("Auth/Authenticate", name="root", password=f"wrong {number}") for number in range(600)]
+        assert all(login.exception() for login in logins)
+
+        assert wait_for("a login", lambda: client.call("Auth/Authenticate", name="root", password="secret")).token
+
+
+def handshakes_that_arrive_together_take_separate_turns():
+    if SANITIZER_FLAGS:
+        raise Skipped("a sanitizer has its own allocator")
+
+    with Cluster(1, start=False) as cluster, contextlib.ExitStack() as stack:
+        member, meter = cluster.members[0], WorkMeter(cluster.directory, counts_heap=True)
+        ca, (port,) = Ca(cluster.directory / "tls", "ca"), free_ports(1)
+        certificate, key = ca.issue("node")
+        member.own_variables, member.also_listens = meter.environment, [f"https://127.0.0.1:{port}"]
+        plain_address, member.etcd = member.etcd, f"http://{member.etcd}"
+        member.start("--reactors", "0", "--cert-file", certificate, "--key-file", key)
+        member.etcd = plain_address
+        cluster.wait_healthy()
+        context = ssl.create_default_context(cafile=ca.file)
+        context.check_hostname = False
+
+        def shake_hands(count):
+            member.process.send_signal(signal.SIGSTOP)
+            clients = [stack.enter_context(context.wrap_socket(socket.create_connection(("127.0.0.1", port)), do_handshake_on_connect=False))
+                       for _ in range(count)]
+            for client in clients:
+                client.setblocking(False)
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    client.do_handshake()
+            member.process.send_signal(signal.SIGCONT)
+            for client in clients:
+                client.settimeout(PATIENCE_SECONDS)
+                client.do_handshake()
+
+        work = meter.measure(member.process.pid, lambda: shake_hands(200))
+
+        assert work.turn_heap_operations < work.allocations / 3, work
+
+
 def top_shows_the_cpu_time_of_a_busy_space():
     with CapacityCluster(1) as cluster:
         cluster.start()
@@ -172,4 +228,5 @@ if __name__ == "__main__":
          oversized_transaction_is_refused_before_it_is_converted, snapshot_just_after_puts_reads_little_more_than_it_sends,
          leases_count_against_the_quota_of_their_space, tenant_that_fills_the_memory_is_refused_while_other_spaces_write,
          tenant_that_fills_the_disk_spares_other_spaces_and_can_be_deleted, recursive_watchers_share_the_notifications_of_a_closed_session,
+         passwords_of_departed_clients_are_not_checked, handshakes_that_arrive_together_take_separate_turns,
          top_shows_the_cpu_time_of_a_busy_space])

@@ -4,33 +4,33 @@
 #include <iterator>
 #include <utility>
 
-#include "etcd/kv.pb.h"
 #include "store/engine.h"
 #include "store/record.h"
 
 namespace quorate::server::etcd_file {
 namespace {
 
-constexpr std::size_t kReadBytes = 64 << 10;  // half a millisecond of the loop
-constexpr std::uint64_t kFreelistPage = 2;    // behind the two meta pages
+constexpr std::size_t kReadBytes = 256 << 10;  // About two milliseconds of the loop.
+constexpr std::uint64_t kFreelistPage = 2;     // behind the two meta pages
 constexpr std::uint64_t kNamesPage = 3;
 constexpr auto kRecords = static_cast<std::uint8_t>(store::Table::kKv);
 constexpr auto kValues = static_cast<std::uint8_t>(store::Table::kValue);
 
-mvccpb::KeyValue ToProto(const store::RecordRow& row) {
-  mvccpb::KeyValue kv;
-  kv.set_key(row.key.data(), row.key.size());
-  if (row.tombstone) return kv;
-  kv.set_create_revision(row.create);
-  kv.set_mod_revision(row.revision);
-  kv.set_version(row.version);
-  kv.set_lease(row.lease);
-  kv.set_value(row.value.data(), row.value.size());
-  return kv;
+// Reusing `kv` saves the allocations for its key and its value.
+const mvccpb::KeyValue& ToProto(const store::RecordRow& row, mvccpb::KeyValue* kv) {
+  kv->Clear();
+  kv->mutable_key()->assign(row.key);
+  if (row.tombstone) return *kv;
+  kv->set_create_revision(row.create);
+  kv->set_mod_revision(row.revision);
+  kv->set_version(row.version);
+  kv->set_lease(row.lease);
+  kv->mutable_value()->assign(row.value);
+  return *kv;
 }
 
-std::size_t SizeOf(const store::RecordRow& row) {
-  const std::size_t size = ToProto(row).ByteSizeLong();
+std::size_t SizeOf(const store::RecordRow& row, mvccpb::KeyValue* kv) {
+  const std::size_t size = ToProto(row, kv).ByteSizeLong();
   return row.apart ? size + 1 + VarintSize(row.value_size) + row.value_size : size;
 }
 
@@ -78,7 +78,7 @@ Status EtcdFileDownload::PlanRecord(const replica::SnapshotRow& row) {
   const std::optional<store::RecordRow> record = store::DecodeRow(row.value.view());
   if (!record) return Status::DataLoss("a record of the keyspace is damaged");
   if (record->model != store::Model::kEtcd) return Status::Ok();
-  plan_.Add(EncodeRevisionKey({store::DecodeRecordKey(row.key), record->tombstone}), SizeOf(*record));
+  plan_.Add(EncodeRevisionKey({store::DecodeRecordKey(row.key), record->tombstone}), SizeOf(*record, &scratch_));
   return Status::Ok();
 }
 
@@ -152,9 +152,9 @@ void EtcdFileDownload::WriteRecords() {
       }
       record->value = values_.front().value.view();
     }
-    writer_->Add(
-        {EncodeRevisionKey({store::DecodeRecordKey(row.key), record->tombstone}), ToProto(*record).SerializeAsString()},
-        &out_);
+    writer_->Add({EncodeRevisionKey({store::DecodeRecordKey(row.key), record->tombstone}),
+                  ToProto(*record, &scratch_).SerializeAsString()},
+                 &out_);
     if (record->apart) values_.pop_front();
   }
   out_.empty() ? Read(&record_, &EtcdFileDownload::OnRecords) : Answer();

@@ -22,6 +22,7 @@
 #include "base/sha256.h"
 #include "coord/backend.h"
 #include "env/executor.h"
+#include "etcd/kv.pb.h"
 #include "replica/snapshot_file.h"
 #include "replica/state_machine.h"
 
@@ -67,6 +68,7 @@ class EtcdFileDownload final : public coord::SnapshotDownload {
   Position planned_, record_, value_;  // up to where each was read
   std::deque<replica::SnapshotRow> records_, values_;
   std::string out_;
+  mvccpb::KeyValue scratch_;
   Sha256 sha_;
   std::optional<SlicedTask> head_task_;  // Runs WriteHead, and so must follow the fields that that uses.
   std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);

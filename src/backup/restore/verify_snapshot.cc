@@ -43,7 +43,7 @@ Status LoadAndRead(const SourceState& state, ReplayMachine& machine, VerifiedSna
       return visit(std::move(rows));
     });
   }));
-  summary->leases += machine.machine().Leases().size();
+  summary->leases += machine.machine().lease_count();
   return ReadEveryKey(state.title, machine.machine(), summary);
 }
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/limits/sliced_task.h"
+#include "base/testing/cost.h"
 #include "coord/kv/range.h"
 #include "coord/machine_test_util.h"
 #include "coord/tree_reads.h"
@@ -31,8 +32,9 @@ class RecordingSink final : public WatchSink {
  public:
   void OnEvents(std::int64_t, Revision, std::vector<WatchEvent> events) override { sizes.push_back(events.size()); }
   void OnCompacted(std::int64_t, Revision revision) override { compacted_at = revision; }
-  bool CanTake() const override { return true; }
+  bool CanTake() const override { return sizes.size() < deliveries_max; }
 
+  std::size_t deliveries_max = SIZE_MAX;
   std::vector<std::size_t> sizes;
   Revision compacted_at = 0;
 };
@@ -172,6 +174,49 @@ TEST_F(LongRequestsTest, WatchGetsALargeRevisionWholeOrIsCancelledIfThatCannotFi
   m_->watches().Add({.key = "k", .end = "l", .start_revision = deleted_at, .prev_kv = true}, &with_values);
   PumpWatches();
   EXPECT_EQ(with_values.sizes, std::vector<std::size_t>{kManyKeys});
+}
+
+TEST_F(LongRequestsTest, PreviousValuesOfALargeRevisionAreLoadedTogether) {
+  Fill(200);
+  const Revision deleted_at = m_.Delete("k", "l").revision;
+  m_.Reopen();
+  const auto loads_of_watch = [&](bool prev_kv) {
+    RecordingSink sink;
+    const std::uint64_t loads_before = m_->stats().keyspace.cold_loads;
+    const WatchHandle watch =
+        m_->watches().Add({.key = "k", .end = "l", .start_revision = deleted_at, .prev_kv = prev_kv}, &sink);
+    PumpWatches();
+    m_->watches().Cancel(watch);
+    EXPECT_EQ(sink.sizes, std::vector<std::size_t>{kManyKeys});
+    return m_->stats().keyspace.cold_loads - loads_before;
+  };
+
+  EXPECT_EQ(loads_of_watch(true), loads_of_watch(false) + 1);
+}
+
+TEST_F(LongRequestsTest, SlowSinkDoesNotMakeAllItsWatchesCollectALargeRevisionAgainAndAgain) {
+  const auto scenario = [](std::size_t watches) {
+    MachineOptions options = SmallSteps();
+    options.watches.pump_events = kManyKeys;
+    MachineHarness machine(options);
+    for (int i = 0; i < kManyKeys; ++i) machine.Put(Numbered("k", i), "v");
+    RecordingSink sink;
+    for (std::size_t i = 0; i < watches; ++i) machine->watches().Add({.key = "k", .end = "l"}, &sink);
+    machine.Delete("k", "l");
+
+    return MeasureCost([&] {
+      for (sink.deliveries_max = 1; sink.deliveries_max <= watches; ++sink.deliveries_max) {
+        for (int round = 0; round < 1'000 && sink.CanTake(); ++round) {
+          machine->watches().Pump();
+          machine.executor().RunFor(kMillisecond);
+        }
+        for (int round = 0; round < 10; ++round) machine->watches().Pump();
+      }
+      EXPECT_EQ(sink.sizes, std::vector<std::size_t>(watches, kManyKeys));
+    });
+  };
+
+  EXPECT_TRUE(CostGrowsLinearly(8, scenario));
 }
 
 }  // namespace

@@ -298,6 +298,7 @@ std::vector<std::int64_t> Sessions::All() const {
   std::vector<std::int64_t> all;
   all.reserve(sessions_.size());
   for (const Deadline& deadline : deadlines_) {
+    SlicedTask::CountWork(kCopyWork);
     if (sessions_.at(deadline.lease)->kind == Kind::kLease) all.push_back(deadline.lease);
   }
   return all;

@@ -105,7 +105,7 @@ void AddMachine(coord::Machine& machine, Exposition* out) {
   out->Gauge("quorate_keyspace_in_use_bytes", "live keys and values", static_cast<double>(machine.size_in_use_bytes()));
   out->Gauge("quorate_lock_holders", "tickets that hold a lock", static_cast<double>(machine.locks().holders()));
   out->Gauge("quorate_lock_waiters", "tickets that wait for a lock", static_cast<double>(machine.locks().waiters()));
-  out->Gauge("quorate_leases", "active leases", static_cast<double>(machine.Leases().size()));
+  out->Gauge("quorate_leases", "active leases", static_cast<double>(machine.lease_count()));
 }
 
 void AddKeyspace(const coord::MachineStats& stats, Exposition* out) {

@@ -134,7 +134,7 @@ std::optional<std::string> StatusJson(const StatusSources& sources, const Thread
       {"size_bytes", machine.size_bytes()},
       {"size_in_use_bytes", machine.size_in_use_bytes()},
       {"watches", machine.watches().size()},
-      {"leases", machine.Leases().size()},
+      {"leases", machine.lease_count()},
       {"connections", reactors.TotalMetrics().connections_open},
       {"resident_bytes", ResidentBytes()},
       {"uptime_seconds", (now_ns - sources.began_ns) / 1'000'000'000},

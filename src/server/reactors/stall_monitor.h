@@ -1,7 +1,7 @@
 // StallMonitor notices from a thread of its own that an event loop is working but does not get to its waiting tasks.
 //
-// Most long work is cut into time slices, but some cannot be: one transaction that compares a million keys is applied
-// in one step. Meanwhile the node sends no heartbeat, and its peers would take it for dead. So the node sends them a
+// Most long work runs in slices, but some does not: a ZooKeeper response of hundreds of megabytes is built in one
+// step. Meanwhile the node sends no heartbeat, and its peers would take it for dead. So the node sends them a
 // busy notice for each stalled interval, and they postpone their elections (replica/busy_peers.h).
 //
 // A loop that uses no CPU time is not stalled in this sense, so a frozen process or a hanging disk causes no notice.

@@ -102,22 +102,32 @@ class KeepAliveStream final : public net::CallHandler, public LeaderDependent {
   bool half_closed_ = false;
 };
 
-// A lease may have a million keys, so they are encoded in slices. Concatenated messages are parsed as one.
-void SendWithKeys(env::Executor& executor, const Reply& reply, const etcdserverpb::LeaseTimeToLiveResponse& answer,
-                  std::vector<std::string> keys) {
+// Sends `answer` with a list that may have a million items, which is encoded in slices. `add` puts one item into an
+// empty response. Concatenated messages are parsed as one.
+template <class Response, class Item>
+void SendWithList(env::Executor& executor, const Reply& reply, const Response& answer, std::vector<Item> items,
+                  void (*add)(Response&, Item)) {
   const auto encoded = std::make_shared<std::string>(answer.SerializeAsString());
-  auto encode = [encoded, keys = std::move(keys)]() mutable {
-    etcdserverpb::LeaseTimeToLiveResponse one_key;
-    one_key.add_keys();
-    for (std::string& key : keys) {
+  auto encode = [encoded, items = std::move(items), add]() mutable {
+    Response one_item;
+    for (Item& item : items) {
       SlicedTask::CountWork(kCopyWork);
-      one_key.set_keys(0, std::exchange(key, {}));
-      one_key.AppendToString(encoded.get());
+      one_item.Clear();
+      add(one_item, std::move(item));
+      one_item.AppendToString(encoded.get());
     }
   };
   env::RunInSlices(executor, std::move(encode), [reply, encoded] {
     if (reply.live()) reply.SendEncoded(std::move(*encoded));
   });
+}
+
+void AddKeyOfLease(etcdserverpb::LeaseTimeToLiveResponse& response, std::string key) {
+  response.add_keys(std::move(key));
+}
+
+void AddLeaseId(etcdserverpb::LeaseLeasesResponse& response, std::int64_t id) {
+  response.add_leases()->set_id(id);
 }
 
 }  // namespace
@@ -175,7 +185,7 @@ void LeaseService::TimeToLive(std::string_view message, const Reply& reply) {
           if (lease.has_value()) {
             answer.set_ttl(lease->remaining_ttl);
             answer.set_grantedttl(lease->granted_ttl);
-            SendWithKeys(wiring_.executor, reply, answer, std::move(lease->keys));
+            SendWithList(wiring_.executor, reply, answer, std::move(lease->keys), AddKeyOfLease);
           } else {
             answer.set_ttl(-1);
             reply.Send(answer);
@@ -189,11 +199,10 @@ void LeaseService::Leases(std::string_view message, const Reply& reply) {
   if (!ParseRequest(message, &wire, reply)) return;
   WhenReadable(wiring_.backend, false, net::AnswerSize::kSmall, reply, [this, reply] {
     ReadThen<coord::LeaseIds>(wiring_.backend, coord::LeasesQuery(), reply,
-                              [this, reply](const coord::LeaseIds& ids, Revision revision) {
+                              [this, reply](coord::LeaseIds ids, Revision revision) {
                                 etcdserverpb::LeaseLeasesResponse answer;
                                 FillHeader(wiring_.backend, revision, answer.mutable_header());
-                                for (const std::int64_t id : ids) answer.add_leases()->set_id(id);
-                                reply.Send(answer);
+                                SendWithList(wiring_.executor, reply, answer, std::move(ids), AddLeaseId);
                               });
   });
 }
