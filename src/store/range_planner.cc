@@ -19,7 +19,7 @@ constexpr std::uint64_t kRecordBytesPerVisit = 1 << 10;  // Loading a large reco
 constexpr std::uint64_t kPendingBytesMax = 3 << 20;      // Any node has this much working memory.
 constexpr std::size_t kCountedKeysPerStepKey = 16;
 constexpr std::size_t kManyChosenKeys = 32'768;  // A larger vector would take too long to grow.
-constexpr std::int64_t kReadAheadKeysMax = 256 << 10;
+constexpr std::int64_t kReadAheadKeysMax = 1 << 20;
 
 RecordPart PartToChoose(const RangeOptions& options) {
   RecordPart part = RecordPart::kMetadata;

@@ -219,7 +219,7 @@ def measure_each(requests: list[Request], data: EtcdData, meter: WorkMeter, rest
 def measure_requests(size: int, counts_heap: bool = False) -> Iterator[tuple[Request, Work]]:
     """Starts a server whose main thread serves every client, fills it, and measures each request."""
     zookeeper_address, consul_address = (f"127.0.0.1:{port}" for port in free_ports(2))
-    flags = ("--reactors", "0", "--listen-zookeeper", zookeeper_address, "--listen-consul", consul_address)
+    flags = ("--reactors", "0", "--memory", "1GiB", "--listen-zookeeper", zookeeper_address, "--listen-consul", consul_address)
     with Cluster(1, start=False, flags=flags) as cluster:
         member, meter = cluster.members[0], WorkMeter(cluster.directory, counts_heap)
         member.own_variables = meter.environment

@@ -27,7 +27,7 @@ struct ReadAhead {
 namespace {
 
 constexpr int kLoadsPerReadMax = 100;
-constexpr std::uint64_t kReadAheadBytesMax = 64 << 20;
+constexpr std::uint64_t kReadAheadBytesMax = 256 << 20;
 constexpr std::uint64_t kReadAheadBytesMin = 1 << 20;
 constexpr std::uint64_t kReadAheadShare = 3;  // Of what the account could get. Reading ahead only saves time.
 constexpr int kMemoryWaitsMax = 8;            // They take five seconds together.
