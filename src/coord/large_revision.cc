@@ -22,7 +22,7 @@ LargeRevision::LargeRevision(store::Timeline& timeline, Revision revision, const
     : timeline_(timeline),
       limits_(limits),
       wake_(std::move(wake)),
-      memory_(std::move(account)),
+      memory_(std::make_shared<MemoryReservation>(std::move(account))),
       part_{.revision = revision} {
   previous_->retain_cache_hits = true;
 }
@@ -65,11 +65,11 @@ std::optional<LargeRevision::Released> LargeRevision::Step() {
 }
 
 std::optional<LargeRevision::Released> LargeRevision::Plan() {
-  const bool fits = (size() == 1 || bytes_ <= limits_.collected_bytes) && memory_.TryResize(bytes_);
+  const bool fits = (size() == 1 || bytes_ <= limits_.collected_bytes) && memory_->TryResize(bytes_);
   if (!fits && size() > 1) {
     watches_max_ = size() / 2;
   } else if (!fits) {
-    if (memory_.is_alone_in_account() || ++memory_waits_ > kMemoryWaitsOfWatchMax) {
+    if (memory_->is_alone_in_account() || ++memory_waits_ > kMemoryWaitsOfWatchMax) {
       return Release(collected_.begin()->second.watch, Released::Reason::kTooLarge);
     }
     WaitForMemory();
@@ -154,7 +154,7 @@ void LargeRevision::FindPreviousValues() {
   if (previous_->missing.empty()) return;
 
   is_loading_ = true;
-  timeline_.Load(previous_, lifetime_.Guard([this](const Status& status) {
+  timeline_.Load(previous_, lifetime_.Guard([this, memory = memory_](const Status& status) {
     is_loading_ = false;
     if (status.ok()) Wake();
   }));

@@ -75,7 +75,7 @@ class LargeRevision {
   store::Timeline& timeline_;
   const WatchLimits limits_;
   const std::function<void()> wake_;
-  MemoryReservation memory_;
+  const std::shared_ptr<MemoryReservation> memory_;  // A load keeps it, because it may outlast this object.
 
   WatchIndex index_;
   absl::btree_map<WatchHandle, Collected> collected_;
