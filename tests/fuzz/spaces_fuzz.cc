@@ -56,7 +56,7 @@ class Node final : private env::Transport, private env::Random {
         host::GroupHost::Start(Options(), services.ForSystemGroup(), Hooks(), coord::Machine::Make({}, system_engine_))
             .value();
     spaces::SpaceManagerOptions options = spaces::OptionsForSpaces(Options());
-    options.open_etcd_file = [](auto, auto) { return std::make_unique<NoDownload>(); };
+    options.open_etcd_file = [](auto, auto, env::Executor&) { return std::make_unique<NoDownload>(); };
     manager_.emplace(options, services, store_, static_cast<env::Random&>(*this), *system_);
     backends_.emplace(*manager_);
     CHECK(manager_->replicas().Open().ok());
