@@ -3,7 +3,7 @@
 # Protobuf's code is not instrumented.
 set(decoders
     base/bug.cc base/bytes.cc base/check.cc base/codec.cc base/crc32c.cc base/limits/log_topics.cc base/limits/refusals.cc base/log.cc base/log_sinks.cc base/probe.cc base/quantities.cc
-    base/result.cc
+    base/limits/sliced_task.cc base/result.cc net/byte_queue.cc
     consensus/change.cc consensus/entry.cc consensus/meta_codec.cc
     consensus/paxos/messages.cc consensus/raft/messages.cc consensus/zab/messages.cc
     coord/command.cc coord/consul/records.cc coord/consul/restore.cc coord/kv/codec.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc
@@ -23,7 +23,7 @@ add_library(fuzz_decoders STATIC ${decoders} main.cc)
 set_target_properties(fuzz_decoders PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 11)  # Cuts the build time to a third.
 # The file-local names of these files would clash with others in a unity build.
 set(apart base/probe.cc base/quantities.cc env/start_history.cc env/incarnation_tracker.cc env/posix/pem_file.cc coord/auth/records.cc coord/cluster/feature_level.cc coord/session/record.cc coord/tables.cc coord/time/cluster_time.cc replica/snapshot_message.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc
-          base/result.cc store/record.cc store/write_buffer.cc)
+          base/limits/sliced_task.cc base/result.cc net/byte_queue.cc store/record.cc store/write_buffer.cc)
 list(TRANSFORM apart PREPEND ${CMAKE_SOURCE_DIR}/src/)
 set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # The disabled UBSan checks cost more than all others together, and AddressSanitizer catches most of the same errors.

@@ -148,10 +148,12 @@ def recursive_watchers_share_the_notifications_of_a_closed_session():
             watcher.ok(zk.add_watch("/e", zk.WATCH_RECURSIVE))
         peak_before = member.resident_bytes(peak=True)
 
-        owner.close()
+        with contextlib.suppress(zk.Closed):  # On a busy machine, the request times out before it has been applied.
+            owner.close()
 
         for watcher in (watchers[0], watchers[-1]):
-            assert sorted(event.path for event in watcher.events_so_far()) == paths
+            assert sorted(watcher.event().path for _ in paths) == paths
+            assert not watcher.events_so_far()
         assert_growth_below(80 << 20, peak_before, member.resident_bytes(peak=True))
 
 

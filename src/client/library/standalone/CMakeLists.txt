@@ -32,7 +32,7 @@ foreach(file base/bytes base/check base/codec base/quantities base/result client
   list(APPEND sources ${root}/src/${file}.cc)
 endforeach()
 # These files compile quickly, and their file-local names would clash in a unity build.
-foreach(file base/base64 env/posix/key_store txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
+foreach(file base/base64 env/posix/key_store net/byte_queue txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
   list(APPEND sources ${root}/src/${file}.cc)
   set_source_files_properties(${root}/src/${file}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endforeach()
