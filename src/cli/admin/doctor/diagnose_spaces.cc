@@ -1,6 +1,5 @@
 // Implements the functions of gather.h that ask about spaces.
 #include <algorithm>
-#include <format>
 
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/space/spaces_client.h"
@@ -114,9 +113,9 @@ void NameBusiestSpaces(const Facts& facts, health::Findings* findings) {
 
   for (const v1::SpaceUsage& usage : top.spaces()) {
     finding->details.push_back(
-        Printable(std::format("the requests of space {} take {} % of a core, and it holds {} of memory", usage.space(),
-                              usage.cpu_microseconds() / kMicrosecondsPerPercent,
-                              health::FormatBytes(static_cast<std::int64_t>(usage.memory_bytes())))));
+        Printable(health::Concat("the requests of space ", usage.space(), " take ",
+                                 usage.cpu_microseconds() / kMicrosecondsPerPercent, " % of a core, and it holds ",
+                                 health::FormatBytes(static_cast<std::int64_t>(usage.memory_bytes())), " of memory")));
   }
 }
 

@@ -1,9 +1,9 @@
 // Implements `quorate top`, which shows the heaviest clients, and `quorate disconnect`.
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
-#include <format>
 #include <memory>
 #include <string>
 #include <vector>
@@ -68,7 +68,7 @@ std::string SpaceUsageText(const v1::TopResponse& top) {
   Table table({"SPACE", "MEMORY", "CPU"});
   for (const v1::SpaceUsage& row : top.spaces()) {
     const double percent = static_cast<double>(row.cpu_microseconds()) / kMicrosecondsPerPercent;
-    table.Add({Printable(row.space()), UsageBytes(row.memory_bytes()), std::format("{:.1f} %", percent)});
+    table.Add({Printable(row.space()), UsageBytes(row.memory_bytes()), fmt::format("{:.1f} %", percent)});
   }
   return table.Text() + "\n";
 }
