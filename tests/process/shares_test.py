@@ -141,7 +141,7 @@ def recursive_watchers_share_the_notifications_of_a_closed_session():
         cluster.start()
         member, owner = cluster.members[0], cluster.zookeeper()
         owner.ok(zk.create("/e"))
-        paths = [f"/e/{number:05}" for number in range(10_000)]
+        paths = [f"/e/{number:0200}" for number in range(2_000)]
         owner.all_ok(zk.create(path, b"", zk.OPEN, zk.EPHEMERAL) for path in paths)
         watchers = [stack.enter_context(cluster.zookeeper()) for _ in range(500)]
         for watcher in watchers:

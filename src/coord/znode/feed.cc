@@ -38,7 +38,7 @@ void ZnodeFeed::NotifyListener(const Envelope& envelope, const CommandOutcome& o
   // The listener may be removed while the task is suspended.
   for (; !events_.empty(); events_.pop_front()) {
     const std::size_t notified = listener_ == nullptr ? 0 : listener_->OnEvent(events_.front());
-    SlicedTask::CountWork((1 + notified) * kCopyWork);
+    SlicedTask::CountWork((1 + notified) * kVisitWork);
   }
   if (listener_ == nullptr) {
     detached_.clear();
