@@ -11,6 +11,7 @@ import pathlib
 import sys
 import tempfile
 from collections.abc import Iterator
+from typing import Any
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
@@ -18,9 +19,14 @@ from harness.sized_requests import ETCD_REQUESTS, EtcdData, measure_each, measur
 from harness.work_meter import Work, WorkMeter  # noqa: E402
 
 
+def patient_etcd_command(cluster: Any, i: int) -> list[str]:
+    """etcd gives up a write after five seconds and two election timeouts, and some of these writes take longer."""
+    return [*servers.etcd_command(cluster, i), "--election-timeout", "25000", "--heartbeat-interval", "1000"]
+
+
 def measure_etcd(entries: int) -> dict[str, Work]:
     with (tempfile.TemporaryDirectory() as directory,
-          servers.Cluster("etcd", 1, pathlib.Path(directory, "data"), servers.etcd_command) as cluster):
+          servers.Cluster("etcd", 1, pathlib.Path(directory, "data"), patient_etcd_command) as cluster):
         def restart() -> None:
             cluster.processes[0].terminate()
             cluster.processes[0].wait()
