@@ -15,13 +15,14 @@ from typing import Any
 
 sys.dont_write_bytecode = True
 from harness.bench import servers  # noqa: E402
+from harness.cluster import wait_for  # noqa: E402
 from harness.sized_requests import ETCD_REQUESTS, EtcdData, measure_each, measure_requests  # noqa: E402
 from harness.work_meter import Work, WorkMeter  # noqa: E402
 
 
 def patient_etcd_command(cluster: Any, i: int) -> list[str]:
     """etcd gives up a write after five seconds and two election timeouts, and some of these writes take longer."""
-    return [*servers.etcd_command(cluster, i), "--election-timeout", "25000", "--heartbeat-interval", "1000"]
+    return [*servers.etcd_command(cluster, i), "--election-timeout", "12000", "--heartbeat-interval", "500"]
 
 
 def measure_etcd(entries: int) -> dict[str, Work]:
@@ -31,7 +32,7 @@ def measure_etcd(entries: int) -> dict[str, Work]:
             cluster.processes[0].terminate()
             cluster.processes[0].wait()
             cluster.start(0)
-            cluster.wait_healthy()
+            wait_for("etcd to load its keys", lambda: cluster.healthy(cluster.clients[0]))
 
         data, meter = EtcdData(cluster.clients[0], entries), WorkMeter(pathlib.Path(directory))
         measured = measure_each(ETCD_REQUESTS, data, meter, restart, lambda: cluster.processes[0].pid)
