@@ -71,7 +71,7 @@ std::vector<SeededBug> ElectionAndLogBugs() {
       {"raft_read_round_reused",
        "an old round's confirmations count for a new round of reads",
        "etcd issue 20418: stale reads after a reused request id",
-       {"collections", "linearizability", "revision", "liveness"}},
+       {"collections", "linearizability", "revision", "staleness", "liveness"}},
   };
 }
 
