@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/sha256.h"
 #include "base/time_units.h"
+#include "env/posix/listen_sockets.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli::consul {
@@ -41,13 +42,17 @@ AddressExchange::AddressExchange(env::AsioExecutor& executor, AgentArguments::La
 
 // Several clients may run on one host. Those that do not get the port can still send requests.
 void AddressExchange::Bind() {
-  boost::system::error_code error;
-  const Endpoint local(boost::asio::ip::make_address(lan_.bind.host, error), lan_.bind.port);
-  socket_.open(local.protocol(), error);
-  if (!error) socket_.non_blocking(true, error);
-  if (!error && lan_.answers) socket_.bind(local, error);
-  if (error)
-    LogWarn("no agent can join through this one, because of UDP " + lan_.bind.ToString() + ": " + error.message());
+  auto bound = env::BindUdp(executor_.context(), lan_.bind.host, lan_.answers ? lan_.bind.port : 0);
+  if (!bound.ok()) {
+    LogWarn("no agent can join through this one, because of UDP " + lan_.bind.ToString() + ": " +
+            bound.status().message());
+    bound = env::BindUdp(executor_.context(), "::", 0);
+  }
+  if (!bound.ok()) return;
+
+  socket_ = std::move(bound->front());
+  boost::system::error_code ignored;
+  socket_.non_blocking(true, ignored);
 }
 
 void AddressExchange::PollSeeds() {

@@ -58,7 +58,7 @@ Status DnsForwarder::Listen(const AgentArguments& arguments) {
     if (!address.ok()) return Status::InvalidArgument("--listen-dns: " + address.status().message());
     RETURN_IF_ERROR(
         tcp_servers_.emplace_back(reactor_, handler(true), pacer_, kDnsConnectionsMax).Listen(*address).status());
-    RETURN_IF_ERROR(udp_servers_.emplace_back(reactor_, handler(false)).Listen(*address));
+    RETURN_IF_ERROR(udp_servers_.emplace_back(reactor_, handler(false)).Listen(address->host, address->port));
   }
   LogInfo("serving DNS on " + arguments.listen_dns);
   return Status::Ok();

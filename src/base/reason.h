@@ -98,8 +98,8 @@ enum class Reason : std::uint16_t {
   kAclsChanged,
   // backup/restore/restore.cc
   kEndOfWalk,
-  // server/etcd_switch/etcd_switch.cc
-  kEtcdWritesWouldBeLost,
+  // server/switching/in_place_switch.cc
+  kOldWritesWouldBeLost,
 };
 
 }  // namespace quorate

@@ -1,1 +1,1 @@
-quorate_library(export COLD . DEPS quorate_backup quorate_consul quorate_import quorate_toolkit quorate_msgpack)
+quorate_library(export COLD . DEPS quorate_backup quorate_consul quorate_toolkit quorate_msgpack)

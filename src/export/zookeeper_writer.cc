@@ -8,14 +8,14 @@
 #include <optional>
 #include <utility>
 
+#include "backup/zookeeper/formats.h"
+#include "backup/zookeeper/server_files.h"
 #include "base/hex.h"
 #include "coord/session/record.h"
 #include "coord/znode/rows.h"
 #include "export/source.h"
 #include "export/writers.h"
 #include "export/zookeeper_requirements.h"
-#include "import/zookeeper/formats.h"
-#include "import/zookeeper/server_files.h"
 
 namespace quorate::cli {
 namespace {
@@ -81,9 +81,10 @@ Result<ZnodeTables> ReadZnodeTables(const server::SourceState& state) {
 }
 
 std::int64_t OwnerField(const coord::Znode& node) {
-  if (node.lifetime == Lifetime::kContainer) return zookeeper::kContainerOwner;
+  if (node.lifetime == Lifetime::kContainer) return server::zookeeper_file::kContainerOwner;
   if (node.lifetime != Lifetime::kTtl) return node.owner;
-  return static_cast<std::int64_t>(zookeeper::kTtlMark | std::min(node.ttl_ms, zookeeper::kTtlBits));
+  return static_cast<std::int64_t>(server::zookeeper_file::kTtlMark |
+                                   std::min(node.ttl_ms, server::zookeeper_file::kTtlBits));
 }
 
 // ZooKeeperSnapshotWriter writes the parts of a snapshot file, which must come in the order of these methods.
@@ -93,7 +94,7 @@ class ZooKeeperSnapshotWriter {
 
   // A session that cannot reconnect is written too. Its client may act on a lock until the session has timed out.
   Status WriteSessionsAndAcls() {
-    buffer_ = zookeeper::kSnapshotMagic;
+    buffer_ = server::zookeeper_file::kSnapshotMagic;
     out_.Long(kUnusedDatabaseId).Count(tables_.session_timeouts_ms.size());
     for (const auto& [id, timeout_ms] : tables_.session_timeouts_ms)
       out_.Long(static_cast<std::int64_t>(id)).Count(std::min<std::uint64_t>(timeout_ms, INT32_MAX));
@@ -165,8 +166,9 @@ Result<WrittenExport> WriteZnodes(const server::SourceState& state, const ZnodeT
   WrittenExport written;
   written.contents = CountOf(znodes, "znode") + " and " + CountOf(tables.session_timeouts_ms.size(), "session");
   ASSIGN_OR_RETURN(written.needs, requirements.Check());
-  const auto expiring = std::ranges::count_if(
-      tables.passwords, [](const auto& session) { return session.second != zookeeper::PasswordOf(session.first); });
+  const auto expiring = std::ranges::count_if(tables.passwords, [](const auto& session) {
+    return session.second != server::zookeeper_file::PasswordOf(session.first);
+  });
   if (expiring != 0) {
     written.left_out.push_back("the passwords of " + CountOf(static_cast<std::uint64_t>(expiring), "session") +
                                " that began on Quorate, which expire after their timeouts");
@@ -178,11 +180,11 @@ Result<WrittenExport> WriteZnodes(const server::SourceState& state, const ZnodeT
 
 Result<WrittenExport> WriteZooKeeperDirectory(const server::SourceState& state, Revision bump,
                                               const ZooKeeperTarget& target, StagingDirectory& staging) {
-  const Revision epoch = ((state.header.revision + bump) >> zookeeper::kCounterBits) + 1;
-  const Revision zxid = epoch << zookeeper::kCounterBits;
+  const Revision epoch = ((state.header.revision + bump) >> server::zookeeper_file::kCounterBits) + 1;
+  const Revision zxid = epoch << server::zookeeper_file::kCounterBits;
   ASSIGN_OR_RETURN(const ZnodeTables tables, ReadZnodeTables(state));
 
-  const std::string folder = std::string(StagingDirectory::kResult) + "/" + zookeeper::kVersionFolder;
+  const std::string folder = std::string(StagingDirectory::kResult) + "/" + server::zookeeper_file::kVersionFolder;
   RETURN_IF_ERROR(staging.disk().CreateDirectory(StagingDirectory::kResult));
   RETURN_IF_ERROR(staging.disk().CreateDirectory(folder));
   ASSIGN_OR_RETURN(StagedFile snapshot,

@@ -1,5 +1,5 @@
 quorate_library(frontend DEPS quorate_base quorate_version quorate_coord quorate_ledger_proto quorate_net quorate_proto)
-target_link_libraries(quorate_frontend PRIVATE lib::crypt quorate_openssl)
+target_link_libraries(quorate_frontend PRIVATE lib::crypt lib::re2 quorate_openssl)
 
 if(NOT QUORATE_TESTS)
   return()

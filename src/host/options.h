@@ -47,8 +47,9 @@ struct HostOptions {
   members::MemberList startup_members;  // All members, including this one, as read from the data directory.
   // If set, the group's membership follows the member table. Otherwise the owner calls Group::ChangeMembers.
   bool follows_member_table = true;
-  bool has_converted_data = false;  // The state was converted from etcd's, and the group has applied nothing since.
-  std::int64_t quota_bytes = 0;     // Limits the keyspace. Zero means no limit.
+  bool has_converted_data =
+      false;  // The state was converted from an old server's, and the group has applied nothing since.
+  std::int64_t quota_bytes = 0;                               // Limits the keyspace. Zero means no limit.
   std::uint32_t feature_level_max = coord::kFeatureLevelMax;  // The cluster is not raised above this level.
   std::uint64_t feature_level_delay_ns = 0;  // How long a cluster with data waits before it raises its level.
   CompactionPolicy auto_compaction;

@@ -1,2 +1,1 @@
-quorate_library(import COLD . DEPS quorate_toolkit lib::snappy lib::z)
-quorate_tests(import)
+quorate_library(import COLD . DEPS quorate_backup quorate_toolkit)

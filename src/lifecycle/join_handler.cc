@@ -88,7 +88,7 @@ Standing JoinHandler::HandleFounderClaim(const Claim& claim) const {
     return std::any_of(cluster.members.begin(), cluster.members.end(), predicate);
   };
   if (claim.cluster == identity_.cluster) {
-    // A cluster that was switched from etcd has the id that its flags compute, but all its members have had data.
+    // A cluster that was switched in place may have the id that its flags compute, but all its members have had data.
     const bool first_start = !SwitchedAt(identity_.token) && !gate_.WasEverSeen(claim.founder) &&
                              any_member([&](const auto& member) { return member.id == claim.founder; });
     return first_start ? Standing::kNone : Standing::kBegun;

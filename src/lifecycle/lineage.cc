@@ -10,7 +10,8 @@ namespace {
 
 constexpr std::string_view kRestored = "-restored-";
 constexpr std::string_view kSupersedes = "-supersedes-";
-constexpr std::string_view kSwitched = "-etcd-log-";
+constexpr std::string_view kFromEtcd = "-etcd-log-";
+constexpr std::string_view kFromZooKeeper = "-zookeeper-log-";
 constexpr std::string_view kMarked = "-restored-alone-";
 
 }  // namespace
@@ -23,19 +24,23 @@ std::string RecoveredToken(std::string token, ClusterId superseded) {
   return token.append(kSupersedes).append(std::to_string(superseded.value));
 }
 
-std::string SwitchedToken(std::string token, std::uint64_t term, std::uint64_t index) {
-  return token.append(kSwitched).append(std::to_string(term)).append("-").append(std::to_string(index));
+std::string SwitchedToken(std::string token, const SwitchPoint& point) {
+  token.append(point.from == SwitchPoint::From::kEtcd ? kFromEtcd : kFromZooKeeper);
+  return token.append(std::to_string(point.term)).append("-").append(std::to_string(point.index));
 }
 
-std::optional<std::pair<std::uint64_t, std::uint64_t>> SwitchedAt(std::string_view token) {
-  const std::size_t at = token.rfind(kSwitched);
+std::optional<SwitchPoint> SwitchedAt(std::string_view token) {
+  SwitchPoint point;
+  if (token.contains(kFromZooKeeper)) point.from = SwitchPoint::From::kZooKeeper;
+  const std::string_view marker = point.from == SwitchPoint::From::kEtcd ? kFromEtcd : kFromZooKeeper;
+  const std::size_t at = token.rfind(marker);
   if (at == std::string_view::npos) return std::nullopt;
+
   const char* const end = token.data() + token.size();
-  std::pair<std::uint64_t, std::uint64_t> position;
-  const auto term = std::from_chars(token.data() + at + kSwitched.size(), end, position.first);
+  const auto term = std::from_chars(token.data() + at + marker.size(), end, point.term);
   if (term.ec != std::errc() || term.ptr == end || *term.ptr != '-') return std::nullopt;
-  if (std::from_chars(term.ptr + 1, end, position.second).ec != std::errc()) return std::nullopt;
-  return position;
+  if (std::from_chars(term.ptr + 1, end, point.index).ec != std::errc()) return std::nullopt;
+  return point;
 }
 
 std::string MarkedToken(std::string token, std::uint64_t mark) {
@@ -48,7 +53,8 @@ std::uint64_t MarkOf(std::string_view token) {
 }
 
 std::string_view OriginOf(std::string_view token) {
-  return token.substr(0, std::min({token.find(kRestored), token.find(kSupersedes), token.find(kSwitched)}));
+  return token.substr(
+      0, std::min({token.find(kRestored), token.find(kSupersedes), token.find(kFromEtcd), token.find(kFromZooKeeper)}));
 }
 
 std::set<ClusterId> SupersededClusters(std::string_view token) {
@@ -66,7 +72,7 @@ bool TokenDerivesFrom(std::string_view token, std::string_view origin) {
   if (!token.starts_with(origin)) return false;
   token.remove_prefix(origin.size());
   return token.empty() || token.starts_with(kRestored) || token.starts_with(kSupersedes) ||
-         token.starts_with(kSwitched);
+         token.starts_with(kFromEtcd) || token.starts_with(kFromZooKeeper);
 }
 
 }  // namespace quorate::server

@@ -1,7 +1,7 @@
 // Encodes the ancestry of a cluster in its token. A restore appends "-restored-DIGEST", a recovery appends
-// "-supersedes-CLUSTER_ID", and a switch from etcd appends "-etcd-log-TERM-INDEX", the end of the log that it
-// converted. Every joining member receives the token, so all members know where their cluster comes from. The functions
-// are pure.
+// "-supersedes-CLUSTER_ID", and a switch in place appends "-etcd-log-TERM-INDEX" or "-zookeeper-log-EPOCH-ZXID", the
+// end of the log that it converted. Every joining member receives the token, so all members know where their cluster
+// comes from. The functions are pure.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "base/ids.h"
 
@@ -17,9 +16,16 @@ namespace quorate::server {
 
 std::string RestoredToken(std::string token, std::string_view digest);
 std::string RecoveredToken(std::string token, ClusterId superseded);
-std::string SwitchedToken(std::string token, std::uint64_t term, std::uint64_t index);
-// Returns the term and index that were passed to SwitchedToken(), or nullopt if the cluster was not switched from etcd.
-std::optional<std::pair<std::uint64_t, std::uint64_t>> SwitchedAt(std::string_view token);
+struct SwitchPoint {
+  enum class From : std::uint8_t { kEtcd, kZooKeeper };
+
+  From from = From::kEtcd;
+  std::uint64_t term = 0;
+  std::uint64_t index = 0;
+};
+std::string SwitchedToken(std::string token, const SwitchPoint& point);
+// Returns the point that was passed to SwitchedToken(), or nullopt if the cluster was not switched in place.
+std::optional<SwitchPoint> SwitchedAt(std::string_view token);
 // Servers that were started alone all derive the same cluster id and member id. The `mark` in their tokens tells their
 // clusters apart. The suffix begins like that of a restore, so that older builds accept the token.
 std::string MarkedToken(std::string token, std::uint64_t mark);

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "env/posix/host_port.h"
+#include "env/posix/listen_sockets.h"
 
 namespace quorate::net {
 namespace {
@@ -42,31 +42,22 @@ std::string WhoseFile(boost::asio::io_context& context, const Local::endpoint& f
 }  // namespace
 
 Acceptor::Acceptor(boost::asio::io_context& context, OnSocket on_socket)
-    : context_(context), socket_(context), retry_(context), on_socket_(std::move(on_socket)) {}
+    : context_(context), on_socket_(std::move(on_socket)) {}
 
-Result<std::uint16_t> Acceptor::Bind(const std::string& host, std::uint16_t port) {
-  const std::string path = env::SocketPathOf(host);
-  if (path.empty()) return BindPort(host, port);
-  RETURN_IF_ERROR(BindFile(path));
-  return std::uint16_t{0};
-}
+Result<std::uint16_t> Acceptor::Bind(const env::ListenHost& host, std::uint16_t port,
+                                     std::vector<env::HostPort>* bound) {
+  if (const std::string path = env::SocketPathOf(host.name); !path.empty()) {
+    RETURN_IF_ERROR(BindFile(path));
+    return std::uint16_t{0};
+  }
 
-Result<std::uint16_t> Acceptor::BindPort(const std::string& host, std::uint16_t port) {
-  const std::string where = host + ":" + std::to_string(port);
-  boost::system::error_code error;
-  tcp::resolver resolver(context_);
-  const auto found = resolver.resolve(host, std::to_string(port), tcp::resolver::passive, error);
-  if (error || found.empty()) return Status::Unavailable("cannot resolve " + where + ": " + error.message());
-  const tcp::endpoint endpoint = found.begin()->endpoint();
-  tcp::acceptor socket(context_);
-  socket.open(endpoint.protocol(), error);
-  if (!error) socket.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!error) socket.bind(endpoint, error);
-  if (!error) socket.listen(kBacklog, error);
-  if (error) return CannotListen(where, error.message());
-  const std::uint16_t bound = socket.local_endpoint(error).port();
-  socket_ = std::move(socket);
-  return bound;
+  Result<std::vector<tcp::acceptor>> opened = env::ListenOnTcp(context_, host, port, bound);
+  if (!opened.ok()) return CannotListen(env::HostPort{host.name, port}.ToString(), opened.status().message());
+  for (tcp::acceptor& socket : *opened) {
+    port = socket.local_endpoint().port();
+    sockets_.push_back({std::move(socket), boost::asio::steady_timer(context_)});
+  }
+  return port;
 }
 
 Status Acceptor::BindFile(const std::string& path) {
@@ -84,46 +75,56 @@ Status Acceptor::BindFile(const std::string& path) {
   file_ = path;
   socket.listen(kBacklog, error);
   if (error) return CannotListen(where, error.message());
-  socket_ = std::move(socket);
+  sockets_.push_back({std::move(socket), boost::asio::steady_timer(context_)});
   return Status::Ok();
 }
 
 void Acceptor::Accept() {
-  socket_.async_accept([self = shared_from_this()](const boost::system::error_code& error, Protocol::socket socket) {
-    if (!self->socket_.is_open()) return;
-    if (error == boost::asio::error::no_descriptors || error == boost::asio::error::no_memory ||
-        error == boost::asio::error::no_buffer_space) {
-      return self->AcceptLater();
-    }
-    if (!error) self->on_socket_(std::move(socket));
-    self->Accept();
-  });
+  for (Socket& socket : sockets_) AcceptOn(socket);
+}
+
+void Acceptor::AcceptOn(Socket& socket) {
+  socket.acceptor.async_accept(
+      [self = shared_from_this(), &socket](const boost::system::error_code& error, Protocol::socket accepted) {
+        if (!socket.acceptor.is_open()) return;
+        if (error == boost::asio::error::no_descriptors || error == boost::asio::error::no_memory ||
+            error == boost::asio::error::no_buffer_space) {
+          self->AcceptLater(socket);
+          return;
+        }
+        if (!error) self->on_socket_(std::move(accepted));
+        self->AcceptOn(socket);
+      });
 }
 
 // Out of file descriptors or memory: the next accept would fail as well, and at once.
-void Acceptor::AcceptLater() {
-  retry_.expires_after(kAcceptRetry);
-  retry_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
-    if (!error && self->socket_.is_open()) self->Accept();
+void Acceptor::AcceptLater(Socket& socket) {
+  socket.retry.expires_after(kAcceptRetry);
+  socket.retry.async_wait([self = shared_from_this(), &socket](const boost::system::error_code& error) {
+    if (!error && socket.acceptor.is_open()) self->AcceptOn(socket);
   });
 }
 
 void Acceptor::AcceptQueuedAndClose() {
-  boost::system::error_code error;
-  socket_.non_blocking(true, error);
   std::vector<Protocol::socket> queued;
-  while (!error && queued.size() < kBacklog) {
-    Protocol::socket socket = socket_.accept(error);
-    if (!error) queued.push_back(std::move(socket));
+  for (Socket& socket : sockets_) {
+    boost::system::error_code error;
+    socket.acceptor.non_blocking(true, error);
+    for (int count = 0; !error && count < kBacklog; ++count) {
+      Protocol::socket accepted = socket.acceptor.accept(error);
+      if (!error) queued.push_back(std::move(accepted));
+    }
   }
   Close();
   for (Protocol::socket& socket : queued) on_socket_(std::move(socket));
 }
 
 void Acceptor::Close() {
-  boost::system::error_code ignored;
-  socket_.close(ignored);
-  retry_.cancel();
+  for (Socket& socket : sockets_) {
+    boost::system::error_code ignored;
+    socket.acceptor.close(ignored);
+    socket.retry.cancel();
+  }
   if (!file_.empty()) ::unlink(std::exchange(file_, {}).c_str());
 }
 

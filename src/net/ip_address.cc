@@ -72,6 +72,13 @@ IpAddress IpAddress::Prefix(unsigned bits) const {
   return prefix;
 }
 
+bool IsLoopback(std::string_view host) {
+  constexpr char kLoopbackNetwork = 127;
+  const std::optional<IpAddress> address = IpAddress::Parse(host);
+  if (!address) return host == "localhost";
+  return address->v4() ? address->bytes()[0] == kLoopbackNetwork : address == IpAddress::Parse("::1");
+}
+
 Result<std::vector<IpNetwork>> ParseNetworks(std::string_view list) {
   std::vector<IpNetwork> networks;
   for (const std::string_view part : SplitList(list)) {

@@ -40,6 +40,9 @@ struct IpNetwork {
   bool Contains(const IpNetwork& other) const { return other.bits >= bits && Contains(other.first); }
 };
 
+// Returns true for "localhost", and for the loopback addresses of both families in any spelling.
+bool IsLoopback(std::string_view host);
+
 // Parses a list such as "10.0.0.0/8, fd00::/8, 127.0.0.1". An INVALID_ARGUMENT error names the invalid element.
 Result<std::vector<IpNetwork>> ParseNetworks(std::string_view list);
 

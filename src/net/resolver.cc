@@ -15,6 +15,12 @@ bool NeedsLookup(const std::string& host) {
   return host != "localhost" && host != "*" && !IpAddress::Parse(host.substr(0, host.find('%')));
 }
 
+env::ListenHost ToListenHost(const std::string& name, const std::vector<IpAddress>& addresses) {
+  env::ListenHost host(name);
+  for (const IpAddress& address : addresses) host.addresses.push_back(address.ToString());
+  return host;
+}
+
 struct Resolver::SharedState {
   static constexpr int kThreadsMax = 16;
 

@@ -11,12 +11,15 @@
 
 #include "base/result.h"
 #include "env/executor.h"
+#include "env/posix/host_port.h"
 #include "net/ip_address.h"
 
 namespace quorate::net {
 
 // Returns true if binding a port on `host` may wait for a name server.
 bool NeedsLookup(const std::string& host);
+
+env::ListenHost ToListenHost(const std::string& name, const std::vector<IpAddress>& addresses);
 
 class Resolver {
  public:

@@ -11,6 +11,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "env/posix/host_port.h"
+
 namespace quorate::net {
 namespace {
 
@@ -164,8 +166,7 @@ std::string TcpStream::peer() const {
   if (::getpeername(fd_, endpoint.data(), &size) != 0) return "(closed)";
   if (endpoint.data()->sa_family == AF_UNIX) return "a socket file";
   endpoint.resize(size);
-  const std::string host = endpoint.address().to_string();
-  peer_ = (endpoint.address().is_v6() ? "[" + host + "]" : host) + ":" + std::to_string(endpoint.port());
+  peer_ = env::FormatRemoteAddress(endpoint.address().to_string(), endpoint.port());
   return peer_;
 }
 

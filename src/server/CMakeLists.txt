@@ -1,4 +1,4 @@
-set(cold node console/ credentials/ etcd_switch/ history/ traffic/ "consul/(check_runner|checks/|liveness/|login/|ui_redirect)"
+set(cold node console/ credentials/ switching/ history/ traffic/ "consul/(check_runner|checks/|liveness/|login/|ui_redirect)"
          "ports/(access_monitor|admin|startup_probe_server)" "routing/(advertised_urls|space_cas|space_metrics_page)"
          "services/(deleted_spaces|etcd_layout|site_seeder|space_(admin_service|checks|messages|node|overrides|overview)|standby_service)"
          "zookeeper/(admin_|deferred_binder|dynamic_config_file|election_stats|empty_server_ports|ensemble_view|four_letter_words|initial_acl|join_detection)"

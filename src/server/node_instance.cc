@@ -39,8 +39,6 @@
 #include "node/process/init_process.h"
 #include "node/process/memory_limit.h"
 #include "replica/snapshot_directory.h"
-#include "server/etcd_switch/etcd_peer_monitor.h"
-#include "server/etcd_switch/etcd_switch.h"
 #include "server/history/journal_thread.h"
 #include "server/ports/client_endpoints.h"
 #include "server/ports/startup_probe_server.h"
@@ -48,6 +46,9 @@
 #include "server/services/old_site_fencer.h"
 #include "server/services/replacement_wait.h"
 #include "server/services/space_node.h"
+#include "server/switching/etcd_peer_monitor.h"
+#include "server/switching/in_place_switch.h"
+#include "server/zookeeper/empty_server_ports.h"
 #include "server/zookeeper/join_detection.h"
 #include "server/zookeeper/server_list_watcher.h"
 #include "store/engine_rocksdb/rocks_engine.h"
@@ -309,14 +310,17 @@ class NodeInstanceImpl final : public NodeInstance {
   }
 
   Status PrepareDirectory() {
-    const auto on_start = [this] {
+    // While it holds the client port, a ZooKeeper that is started by mistake fails.
+    std::optional<zookeeper::EmptyServerPorts> zookeeper_ports;
+    const auto on_start = [this, &zookeeper_ports] {
       early_port_.reset();
       Status ports = CheckPortsAreFree(config_);
       early_port_.emplace(config_, /*switching=*/true);
+      if (!config_.zoo_cfg.empty()) zookeeper_ports.emplace(config_, zookeeper::EmptyServerPorts::PeerPort::kClosed);
       return ports;
     };
-    etcd_switch_.emplace(config_, on_start, std::bind_front(&NodeInstanceImpl::SetStartupStatus, this));
-    return etcd_switch_->PrepareDirectory();
+    in_place_switch_.emplace(config_, on_start, std::bind_front(&NodeInstanceImpl::SetStartupStatus, this));
+    return in_place_switch_->PrepareDirectory();
   }
 
   Status OpenLog() {
@@ -343,7 +347,7 @@ class NodeInstanceImpl final : public NodeInstance {
     options.self = config_.self;
     options.incarnation = log_->incarnation();
     options.protocol = consensus::ProtocolName(config_.protocol);
-    if (config_.listen_peer.port != 0) options.listen = config_.listen_peer.ToString();
+    if (config_.listen_peer.port != 0) options.listen = ZooKeeperBindAddress(config_, config_.listen_peer).ToString();
     options.also_listen = config_.more_listen_peers;
     if (config_.uses_etcd_flags) options.link_up_message = kEtcdLinkUp;
     options.directory = directory_->id();
@@ -380,13 +384,14 @@ class NodeInstanceImpl final : public NodeInstance {
         env::TcpTransport::Open(executor_, random_, std::move(options));
     if (!transport.ok()) return transport.status();
     transport_ = *std::move(transport);
-    if (SwitchedAt(config_.token)) etcd_peers_.emplace(*transport_, *tls);
+    const std::optional<SwitchPoint> switched_at = SwitchedAt(config_.token);
+    if (switched_at && switched_at->from == SwitchPoint::From::kEtcd) etcd_peers_.emplace(*transport_, *tls);
     if (overrides_.wrap_transport) wrapped_transport_ = overrides_.wrap_transport(*transport_, executor_);
     return SetPeers(config_.members);
   }
 
   std::string AnswerNewcomer(std::string_view request) {
-    if (auto answer = etcd_switch::AnswerAsConverted(config_, log_->last(GroupId(1)) != LogIndex(), request))
+    if (auto answer = switching::AnswerAsConverted(config_, log_->last(GroupId(1)) != LogIndex(), request))
       return *answer;
     if (auto report = server_list_ ? server_list_->HandleRequest(request) : std::nullopt) return *report;
     const std::optional<JoinRequest> joiner = DecodeJoinRequest(request);
@@ -509,7 +514,7 @@ class NodeInstanceImpl final : public NodeInstance {
     keyspace_.emplace(*disk_);
     RETURN_IF_ERROR(keyspace_->Open([this] { return OpenKeyspace(); }));
     const auto switched_at = SwitchedAt(config_.token);
-    has_only_converted_data_ = switched_at && opened_->applied().value <= switched_at->second;
+    has_only_converted_data_ = switched_at && opened_->applied().value <= switched_at->index;
     host::HostOptions options;
     options.working_memory = working_memory_;
     options.has_converted_data = has_only_converted_data_;
@@ -733,7 +738,7 @@ class NodeInstanceImpl final : public NodeInstance {
   const std::size_t edges_;
   const DescriptorPlan descriptors_;
   bool log_was_cut_ = false;
-  // The member started without having applied anything after a switch from etcd.
+  // The member started without having applied anything after a switch in place.
   bool has_only_converted_data_ = false;
   std::uint64_t flush_deadline_ns_ = UINT64_MAX;  // A stopping node waits this long for free disk space.
   std::optional<ServiceManager::TimeoutExtender> timeout_extender_;  // While the node starts or stops.
@@ -767,8 +772,8 @@ class NodeInstanceImpl final : public NodeInstance {
   std::optional<LeaderReporter> leader_report_;
   std::optional<ReplacementWait> replacement_wait_;
   std::optional<StartupProbeServer> early_port_;
-  std::optional<etcd_switch::EtcdSwitch> etcd_switch_;
-  std::optional<etcd_switch::EtcdPeerMonitor> etcd_peers_;
+  std::optional<switching::InPlaceSwitch> in_place_switch_;
+  std::optional<switching::EtcdPeerMonitor> etcd_peers_;
   ClientEndpoints serving_{config_, edges_, descriptors_, executor_, reactor_};  // last: its threads end first
 };
 

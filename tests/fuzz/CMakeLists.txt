@@ -69,7 +69,7 @@ target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash
 set(rest_units "")
 fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
-    import/zookeeper/formats.cc import/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
+    backup/zookeeper/formats.cc backup/zookeeper/image.cc client/library/lock_wire.cc client/library/wire.cc
     env/posix/certificate_chain.cc env/posix/certificate_names.cc env/posix/host_port.cc env/posix/key_store.cc
     node/directory/data_directory.cc node/directory/sealed_file.cc backup/restore/space_file.cc
     monitor/health/cluster_checks.cc monitor/health/diagnosis.cc monitor/health/finding.cc monitor/health/member_checks.cc
@@ -78,7 +78,7 @@ set(parsers
     frontend/sasl/digest_md5.cc node/config/zookeeper/jaas.cc server/zookeeper/x509_subject.cc node/config/zookeeper/properties.cc
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc lifecycle/lineage.cc
-    node/membership/server_report.cc server/etcd_switch/log_election.cc monitor/health/switch_checks.cc node/process/lock_out.cc
+    node/membership/server_report.cc server/switching/log_election.cc monitor/health/switch_checks.cc node/process/lock_out.cc
     node/config/zookeeper/old_data.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
 file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # The server has this in monitor/status/, which is not linked here.

@@ -68,7 +68,9 @@ Inputs JaasSeeds() {
 }
 
 bool RunJaas(std::string_view input) {
-  const Status status = zk::ParseJaas(input, "jaas.conf", "Server").status();
+  const Status status = zk::ParseJaas(input, "jaas.conf", "Server", [](const std::string& name) {
+                          return name.starts_with("a") ? std::optional(name) : std::nullopt;
+                        }).status();
   CHECK(status.ok() || status.message().starts_with("jaas.conf:")) << status.message();
   CHECK(status.message().find("hunter2") == std::string::npos) << "an error quotes a password";
   return status.ok();

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "backup/restore/space_file.h"
+#include "backup/zookeeper/formats.h"
 #include "base/codec.h"
 #include "base/quantities.h"
 #include "client/library/lock_wire.h"
@@ -13,7 +14,6 @@
 #include "frontend/consul/routes/archive_testing.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
-#include "import/zookeeper/formats.h"
 #include "monitor/health/diagnosis.h"
 #include "net/ip_address.h"
 #include "node/config/zoo_cfg.h"
@@ -115,7 +115,7 @@ Inputs ZkSnapshotSeeds() {
 // checksum.
 bool RunZkSnapshot(std::string_view input) {
   const MemoryFile file(input.starts_with('\x82') ? std::string(input) : MakeSnapshotFile(input));
-  Result<cli::zookeeper::Image> image = cli::zookeeper::ReadSnapshotFile(file.path());
+  Result<server::zookeeper_file::Image> image = server::zookeeper_file::ReadSnapshotFile(file.path());
   return image.ok() && image->Finalize().ok() && !image->Sessions().empty();
 }
 
@@ -146,11 +146,11 @@ bool RunZkLog(std::string_view input) {
   }
   static const std::string snapshot = SnapshotBody();
   frontend::zookeeper::JuteReader body(snapshot);
-  cli::zookeeper::Image image;
+  server::zookeeper_file::Image image;
   image.ReadSnapshot(body);
   const MemoryFile file(log.append(input));
   const auto apply = [&image](const auto& txn) { return image.Apply(txn) ? Status() : Status::DataLoss("unreadable"); };
-  return cli::zookeeper::ReadLogFile(file.path(), apply).ok() && image.Finalize().ok();
+  return server::zookeeper_file::ReadLogFile(file.path(), apply).ok() && image.Finalize().ok();
 }
 
 // ---- backups and the data directory

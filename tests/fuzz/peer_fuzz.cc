@@ -8,7 +8,7 @@
 #include "node/membership/server_report.h"
 #include "replica/peer_message.h"
 #include "replica/snapshot_message.h"
-#include "server/etcd_switch/log_election.h"
+#include "server/switching/log_election.h"
 
 namespace quorate::fuzz {
 namespace {
@@ -42,7 +42,7 @@ void ReadPayload(const env::PeerFrame& frame) {
       return CheckText(frame.payload, server::DecodeJoinRequest, server::EncodeJoinRequest);
     case env::PeerFrameKind::kJoinAnswer:
       CheckText(frame.payload, server::zookeeper::DecodeServerReport, server::zookeeper::EncodeServerReport);
-      CheckText(frame.payload, server::etcd_switch::DecodeSwitchState, server::etcd_switch::EncodeSwitchState);
+      CheckText(frame.payload, server::switching::DecodeSwitchState, server::switching::EncodeSwitchState);
       return CheckText(frame.payload, server::DecodeJoinAnswer, server::EncodeJoinAnswer);
     case env::PeerFrameKind::kConfirm:
     case env::PeerFrameKind::kPosition:
@@ -98,7 +98,7 @@ std::vector<std::string> Seeds() {
   members.voters = {ReplicaId(1), ReplicaId(2)};
   server::zookeeper::ServerReport report;
   report.record.latest[1] = {{"h", 2888}, false};
-  server::etcd_switch::SwitchState state;
+  server::switching::SwitchState state;
   state.log.membership.members.push_back({ReplicaId(1), "n1", {"http://h:2380"}, {}, false});
   return {"\x07" + Frame(env::PeerFrameKind::kHello, welcome) + Frame(env::PeerFrameKind::kConfirm, ""),
           "\xff" + Frame(env::PeerFrameKind::kWelcome, welcome),
@@ -107,7 +107,7 @@ std::vector<std::string> Seeds() {
           "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::EncodeJoinAnswer({})),
           "\x7f" + Frame(env::PeerFrameKind::kJoin, server::zookeeper::EncodeReportRequest({"token", true})),
           "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::zookeeper::EncodeServerReport(report)),
-          "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::etcd_switch::EncodeSwitchState(state)),
+          "\x7f" + Frame(env::PeerFrameKind::kJoinAnswer, server::switching::EncodeSwitchState(state)),
           message(replica::CoreMessage{Bytes("core")}),
           message(replica::ForwardedProposal{{}, Bytes("command")}),
           message(replica::ForwardedChange{{}, members}),

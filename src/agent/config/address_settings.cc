@@ -6,7 +6,9 @@
 #include <sstream>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "agent/config/address_template.h"
+#include "base/quantities.h"
 #include "frontend/consul/parse.h"
 
 namespace quorate::cli::consul {
@@ -159,7 +161,37 @@ class AddressReader {
   std::set<std::string> listening_;
 };
 
+std::string ListWithBothFamilies(const std::string& list) {
+  std::vector<std::string> socket_files;
+  std::optional<env::HostPort> wildcard;
+  for (const std::string_view text : SplitList(list)) {
+    const Result<env::HostPort> address = env::ParseHostPort(text);
+    if (text.starts_with(env::kSocketFileScheme)) {
+      socket_files.emplace_back(text);
+    } else if (address.ok() && env::WithBothFamilies(address->host) == "::") {
+      wildcard = env::HostPort{"::", address->port};
+    }
+  }
+  if (!wildcard) return list;
+
+  // All IP addresses of the list have the same port, so the wildcard replaces them.
+  return wildcard->ToString() + (socket_files.empty() ? "" : "," + absl::StrJoin(socket_files, ","));
+}
+
 }  // namespace
+
+void ServeBothFamilies(MergedSettings& settings, ConsulConfig* config) {
+  config->bind_address = env::WithBothFamilies(config->bind_address);
+  config->lan_address = env::WithBothFamilies(config->lan_address);
+  AgentArguments& agent = config->agent;
+  agent.listen_dns = ListWithBothFamilies(agent.listen_dns);
+
+  // The agent enforces this list only by not listening for other callers.
+  const std::vector<std::string> writers = settings.List("http_config.allow_write_http_from");
+  if (!writers.empty() && !std::ranges::contains(writers, "::/0")) return;
+  agent.listen = ListWithBothFamilies(agent.listen);
+  agent.listen_https = ListWithBothFamilies(agent.listen_https);
+}
 
 void ReadAddressSettings(MergedSettings& settings, const InterfaceAddresses& interfaces, ConsulConfig* config) {
   AddressReader(settings, interfaces, config).Run();

@@ -1,14 +1,8 @@
 #include "agent/config/ca_directory.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
-#include <map>
-#include <mutex>
 
+#include "env/keys/memory_file.h"
 #include "env/posix/text_file.h"
 #include "toolkit/consul/config_tree.h"
 
@@ -23,17 +17,7 @@ Result<std::string> BundleCaDirectory(const std::string& directory) {
     if (text.find("-----BEGIN CERTIFICATE-----") != std::string::npos) bundle.append(text) += '\n';
   }
   if (bundle.empty()) return Status::InvalidArgument(directory + " contains no certificate");
-  // Without this cache, each reload would use up a descriptor.
-  static std::mutex mutex;
-  static std::map<std::string, std::string> paths_by_content;
-  const std::lock_guard lock(mutex);
-  std::string& path = paths_by_content[bundle];
-  if (!path.empty()) return path;
-  const int descriptor = memfd_create("ca_path", MFD_CLOEXEC);
-  if (descriptor < 0 || write(descriptor, bundle.data(), bundle.size()) != std::ssize(bundle))
-    return Status::Internal("the certificates in " + directory + " cannot be copied: " + std::strerror(errno));
-  path = "/proc/self/fd/" + std::to_string(descriptor);
-  return path;
+  return env::MemoryFileWith(bundle);
 }
 
 }  // namespace quorate::cli::consul

@@ -4,7 +4,7 @@
 
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "node/credentials/certificate_authority.h"
+#include "node/authority/certificate_authority.h"
 #include "node/directory/sealed_file.h"
 
 namespace quorate::cli::consul {

@@ -12,6 +12,7 @@
 #include "base/crash/crash_report.h"
 #include "base/spelling/closest_match.h"
 #include "cli/admin/commands.h"
+#include "cli/common/switch_dry_run.h"
 #include "node/config/config.h"
 #include "server/node.h"
 #include "toolkit/program_name.h"
@@ -70,31 +71,18 @@ void WarnAboutUnknownVariables(const CLI::App& program) {
   }
 }
 
-// The check before a switch from ZooKeeper. The old server may be running, and nothing is imported yet.
-int DryRunServe(Settings settings) {
-  std::string& overrides = settings.flags.zookeeper;
-  if (!settings.flags.zoo_cfg.empty()) overrides += overrides.empty() ? "awaitImport=true" : ",awaitImport=true";
-  const Result<server::ServeConfig> config = server::Validate(settings.flags);
-  const Status valid = config.ok() ? CheckAndDescribeMember(*config).status() : config.status();
-  if (!valid.ok()) return Refuse(valid);
-
-  const std::string objections = server::DescribeForDryRun(config->ignored_settings);
-  std::fputs(objections.empty() ? "verdict: this server can be switched\n" : objections.c_str(), stdout);
-  return objections.empty() ? 0 : 1;
-}
-
 int Serve(const CLI::App& program, ServeArguments& arguments) {
   NoteTyped(&arguments);
   if (arguments.example) return PrintOrRefuse(ExampleConfigFile(arguments.settings));
   const Status filled = LoadSettings(arguments.config_file, &arguments.settings);
   if (!filled.ok()) return Refuse(filled);
-  if (arguments.dry_run) return DryRunServe(arguments.settings);
-  if (arguments.check) {
+  if (arguments.check && !arguments.dry_run) {
     WarnAboutUnknownVariables(program);
     return PrintOrRefuse(CheckSettings(arguments.settings));
   }
   const Result<server::ServeConfig> config = server::Validate(arguments.settings.flags);
   if (!config.ok()) return Refuse(config.status());
+  if (arguments.dry_run) return DryRunInPlaceSwitch(*config, "serve", "server");
   const Status ended = server::RunNode(*config);
   return ended.ok() ? 0 : Refuse(ended);
 }
@@ -118,8 +106,7 @@ void AddServe(CLI::App& app, Action* action) {
   serve->add_flag("--check-config", arguments->check, "print the effective settings and the source of each, then exit")
       ->group("Settings");
   serve
-      ->add_flag("--dry-run", arguments->dry_run,
-                 "fail if a setting of --zoo-cfg that matters has no effect, then exit")
+      ->add_flag("--dry-run", arguments->dry_run, "check whether the ZooKeeper of --zoo-cfg can be switched, then exit")
       ->group("Settings");
   serve->add_flag("--example-config", arguments->example, "print an example --config file with every flag, then exit")
       ->group("Settings");

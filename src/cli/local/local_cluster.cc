@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/asio/io_context.hpp>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -20,6 +21,7 @@
 #include "base/crash/crash_report.h"
 #include "base/text.h"
 #include "cli/common/action.h"
+#include "env/posix/listen_sockets.h"
 #include "node/process/parent_exit.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/interrupt.h"
@@ -39,19 +41,11 @@ constexpr int kPortMax = 65'535;
 constexpr auto kHealthPollInterval = std::chrono::milliseconds(50);
 constexpr auto kHealthTimeout = std::chrono::seconds(60);
 
-bool PortIsFree(const std::string& host, int port, int type = SOCK_STREAM) {
+bool PortIsFree(const std::string& host, int port, bool also_for_udp = false) {
   if (port > kPortMax) return false;
-  const int fd = ::socket(AF_INET, type | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  const int reuse = type == SOCK_STREAM ? 1 : 0;  // For UDP, the option would hide a socket that is in use.
-  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<std::uint16_t>(port));
-  address.sin_addr.s_addr = ::inet_addr(host.c_str());
-  const bool free = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
-  ::close(fd);
-  return free;
+  boost::asio::io_context context;
+  const auto number = static_cast<std::uint16_t>(port);
+  return env::ListenOnTcp(context, host, number).ok() && (!also_for_udp || env::BindUdp(context, host, number).ok());
 }
 
 bool UsesPort(const LocalNode& node, int port) {
@@ -143,7 +137,7 @@ int LocalCluster::AddOptionalPort(std::size_t index, const char* protocol, const
   const int port = first_port + static_cast<int>(index) * kOptionalPortStep;
   const bool needs_udp = std::string_view(protocol) == "DNS";
   if (std::ranges::any_of(nodes_, [port](const LocalNode& other) { return UsesPort(other, port); }) ||
-      !PortIsFree(options_.host, port) || (needs_udp && !PortIsFree(options_.host, port, SOCK_DGRAM))) {
+      !PortIsFree(options_.host, port, needs_udp)) {
     std::fprintf(stderr, "Port %d is not available, so %s does not serve %s.\n", port, node.name.c_str(), protocol);
     return 0;
   }

@@ -144,9 +144,10 @@ Result<std::string> ConfigureSasl(const ImageLayout& image, const ImageConfig& c
   const std::string jaas_file = std::filesystem::path(image.config_file).replace_filename("zoo_jaas.conf");
   RETURN_IF_ERROR(ReplacePrivateFile(jaas_file, config.jaas));
   const std::string marker = image.data_dir + "/created-with-auth";
-  if (config.myid == "1" && !HasServerData(image)) RETURN_IF_ERROR(ReplacePrivateFile(marker, ""));
+  const bool has_users = !config.sasl_users.empty();
+  if (has_users && config.myid == "1" && !HasServerData(image)) RETURN_IF_ERROR(ReplacePrivateFile(marker, ""));
   Result<std::string> lines = ConfigLine("java.security.auth.login.config", jaas_file, "the directory");
-  if (!lines.ok() || !PathExists(marker)) return lines;
+  if (!lines.ok() || !has_users || !PathExists(marker)) return lines;
   return *lines + *ConfigLine("initialSaslUsers", config.sasl_users, "");
 }
 

@@ -122,30 +122,55 @@ void AddBitnamiTls(ConfigBuilder& builder) {
   }
 }
 
-void AddBitnamiUsers(ConfigBuilder& builder) {
-  if (builder.IsYes("ZOO_ENABLE_QUORUM_AUTH")) {
-    builder.Refuse(
-        "ZOO_ENABLE_QUORUM_AUTH: members authenticate each other with certificates, not with SASL: use "
-        "ZOO_TLS_QUORUM_ENABLE");
+std::string JaasOption(const std::string& name, const std::string& value) {
+  const auto quote = [](const std::string& text) { return '"' + EscapeWithBackslash(text, "\\\"") + '"'; };
+  return "\n  " + quote(name) + "=" + quote(value);
+}
+
+void AddJaasSection(ConfigBuilder& builder, const std::string& name, const std::string& options) {
+  builder.config.jaas +=
+      name + " {\n  org.apache.zookeeper.server.auth.DigestLoginModule required" + options + ";\n};\n";
+}
+
+// Adds a section with the users of the variables PREFIX_USERS and PREFIX_PASSWORDS, and returns their names.
+std::string AddJaasUsers(ConfigBuilder& builder, const std::string& section, const std::string& needed_by,
+                         const std::string& prefix) {
+  const std::vector<std::string> users = SplitAtAny(kBitnamiSeparators, builder.Get(prefix + "_USERS"));
+  const std::vector<std::string> passwords = SplitAtAny(kBitnamiSeparators, builder.Get(prefix + "_PASSWORDS"));
+  if (users.empty() || users.size() != passwords.size()) {
+    builder.Refuse(needed_by + " needs " + prefix + "_USERS, and as many " + prefix + "_PASSWORDS");
+    return {};
   }
+
+  std::string options, names;
+  for (std::size_t i = 0; i < users.size(); ++i) {
+    options += JaasOption("user_" + users[i], passwords[i]);
+    names.append(i == 0 ? "" : ",").append(users[i]);
+  }
+  AddJaasSection(builder, section, options);
+  return names;
+}
+
+void AddBitnamiQuorumUsers(ConfigBuilder& builder) {
+  const std::string user = builder.Get("ZOO_QUORUM_LEARNER_USER");
+  const std::string password = builder.Get("ZOO_QUORUM_LEARNER_PASSWORD");
+  if (user.empty() || password.empty())
+    builder.Refuse("ZOO_ENABLE_QUORUM_AUTH needs ZOO_QUORUM_LEARNER_USER and ZOO_QUORUM_LEARNER_PASSWORD");
+
+  builder.Set("quorum.auth.enableSasl", "true");
+  AddJaasSection(builder, "QuorumLearner", JaasOption("username", user) + JaasOption("password", password));
+  AddJaasUsers(builder, "QuorumServer", "ZOO_ENABLE_QUORUM_AUTH", "ZOO_QUORUM_SERVER");
+}
+
+void AddBitnamiUsers(ConfigBuilder& builder) {
+  if (builder.IsYes("ZOO_ENABLE_QUORUM_AUTH")) AddBitnamiQuorumUsers(builder);
   if (!builder.IsYes("ZOO_ENABLE_AUTH")) {
     if (!builder.IsYes("ALLOW_ANONYMOUS_LOGIN", "yes"))
       builder.Refuse("ALLOW_ANONYMOUS_LOGIN is off, so ZOO_ENABLE_AUTH must be on");
     return;
   }
-  const std::vector<std::string> users = SplitAtAny(kBitnamiSeparators, builder.Get("ZOO_SERVER_USERS")),
-                                 passwords = SplitAtAny(kBitnamiSeparators, builder.Get("ZOO_SERVER_PASSWORDS"));
-  if (users.empty() || users.size() != passwords.size())
-    return builder.Refuse("ZOO_ENABLE_AUTH needs ZOO_SERVER_USERS, and as many ZOO_SERVER_PASSWORDS");
   builder.Set("authProvider.1", "org.apache.zookeeper.server.auth.SASLAuthenticationProvider");
-  const auto quote = [](const std::string& text) { return '"' + EscapeWithBackslash(text, "\\\"") + '"'; };
-  ImageConfig& config = builder.config;
-  config.jaas = "Server {\n  org.apache.zookeeper.server.auth.DigestLoginModule required";
-  for (std::size_t i = 0; i < users.size(); ++i) {
-    config.jaas.append("\n  ").append(quote("user_" + users[i])).append("=").append(quote(passwords[i]));
-    config.sasl_users.append(i == 0 ? "" : ",").append(users[i]);
-  }
-  config.jaas += ";\n};\n";
+  builder.config.sasl_users = AddJaasUsers(builder, "Server", "ZOO_ENABLE_AUTH", "ZOO_SERVER");
 }
 
 void AddConfluentTls(ConfigBuilder& builder) {

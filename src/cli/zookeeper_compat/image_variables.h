@@ -19,7 +19,7 @@ struct ImageConfig {
   std::string lines;
   std::string myid;        // Empty if the variables give none.
   std::string jaas;        // The content of a JAAS file, or empty.
-  std::string sasl_users;  // The users in `jaas`, separated by commas.
+  std::string sasl_users;  // The users of clients in `jaas`, separated by commas.
 };
 
 std::string ValueOf(const Variables& variables, std::string_view name, std::string_view default_value = "");

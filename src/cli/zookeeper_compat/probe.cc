@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "env/posix/listen_sockets.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/jvm_flags.h"
@@ -55,7 +56,7 @@ int Probe(const std::string& zoo_cfg, std::string_view word, const std::string& 
   }
   const bool wildcard = settings::IsAnyHost(server->host);
   // A minimal container may be unable to resolve "localhost".
-  if (wildcard) server->host = server->host.find(':') == std::string::npos ? "127.0.0.1" : "::1";
+  if (wildcard) server->host = env::AvailableLoopback(server->host.contains(':') ? "::1" : "127.0.0.1");
   std::printf("Client port found: %d. Client address: %s. Client SSL: %s.\n", server->port,
               wildcard ? "localhost" : server->host.c_str(), server->tls ? "true" : "false");
   const Result<std::unique_ptr<Connection>> connection = Connection::Dial(*server, kProbeTimeout);

@@ -1,5 +1,6 @@
 #include "coord/znode/acls.h"
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
@@ -23,18 +24,58 @@ std::uint32_t PermissionsAt(const Map& permissions, const typename Map::key_type
   return found == permissions.end() ? 0 : found->second;
 }
 
-}  // namespace
-
-std::optional<Subnet> Subnet::Parse(std::string_view text) {
-  std::uint32_t address = 0;
+std::optional<absl::uint128> ConsumeIpv4(std::string_view* text) {
+  absl::uint128 address = 0;
   for (const std::string_view prefix : {"", ".", ".", "."}) {
-    const std::optional<std::uint32_t> byte = ConsumeNumber(prefix, 255, &text);
+    const std::optional<std::uint32_t> byte = ConsumeNumber(prefix, 255, text);
     if (!byte) return std::nullopt;
     address = address << 8 | *byte;
   }
-  const std::optional<std::uint32_t> bits = text.empty() ? 32 : ConsumeNumber("/", 32, &text);
+  return address;
+}
+
+// Consumes groups such as "fd00:1", and appends them to `bits`. Returns their number, or nullopt if one is invalid.
+std::optional<int> ConsumeIpv6Groups(std::string_view* text, absl::uint128* bits) {
+  constexpr int kDigitsMax = 4;
+  int count = 0;
+  for (; !text->empty() && !text->starts_with("::") && !text->starts_with('/'); ++count) {
+    if (count > 0 && !text->starts_with(':')) return std::nullopt;
+    if (count > 0) text->remove_prefix(1);
+
+    std::uint16_t group = 0;
+    const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), group, 16);
+    if (error != std::errc() || end - text->data() > kDigitsMax) return std::nullopt;
+    text->remove_prefix(static_cast<std::size_t>(end - text->data()));
+    *bits = *bits << 16 | group;
+  }
+  return count;
+}
+
+// Like ZooKeeper, it accepts neither a zone nor an embedded IPv4 address.
+std::optional<absl::uint128> ConsumeIpv6(std::string_view* text) {
+  constexpr int kGroups = 8;
+  absl::uint128 head = 0, tail = 0;
+  const std::optional<int> head_groups = ConsumeIpv6Groups(text, &head);
+  if (!head_groups) return std::nullopt;
+  if (!text->starts_with("::")) return *head_groups == kGroups ? std::optional(head) : std::nullopt;
+
+  text->remove_prefix(2);
+  const std::optional<int> tail_groups = ConsumeIpv6Groups(text, &tail);
+  if (!tail_groups || *head_groups + *tail_groups >= kGroups) return std::nullopt;
+  return *head_groups == 0 ? tail : head << (16 * (kGroups - *head_groups)) | tail;
+}
+
+}  // namespace
+
+std::optional<Subnet> Subnet::Parse(std::string_view text) {
+  const bool is_ipv6 = text.contains(':');
+  const std::optional<absl::uint128> address = is_ipv6 ? ConsumeIpv6(&text) : ConsumeIpv4(&text);
+  if (!address) return std::nullopt;
+
+  const std::uint32_t width = is_ipv6 ? 128 : 32;
+  const std::optional<std::uint32_t> bits = text.empty() ? width : ConsumeNumber("/", width, &text);
   if (!bits || !text.empty()) return std::nullopt;
-  return Subnet{address, static_cast<std::uint32_t>(~std::uint64_t{0} << (32 - *bits))};
+  return Subnet{is_ipv6, *address, *bits == 0 ? 0 : absl::Uint128Max() << static_cast<int>(width - *bits)};
 }
 
 IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
@@ -45,25 +86,28 @@ IndexedAcl::IndexedAcl(Acl entries) : entries_(std::move(entries)) {
     } else if (who.scheme != "ip") {
       by_id_[{who.scheme, who.id}] |= permissions;
     } else if (const std::optional<Subnet> net = Subnet::Parse(who.id)) {
-      by_subnet_[net->mask][net->address & net->mask] |= permissions;
+      by_subnet_[{net->is_ipv6, net->mask}][net->address & net->mask] |= permissions;
     }
   }
 }
 
-std::uint32_t IndexedAcl::PermissionsOf(const ZnodeCaller& caller) const {
+std::uint32_t IndexedAcl::PermissionsOf(const ZnodeCaller& caller, bool matches_ipv6) const {
   if (entries_.empty() || caller.super) return AclEntry::kAll;
   std::uint32_t permissions = anyone_permissions_;
-  for (const AclId& caller_id : caller.ids) permissions |= PermissionsOf(caller_id);
+  for (const AclId& caller_id : caller.ids) permissions |= PermissionsOf(caller_id, matches_ipv6);
   return permissions;
 }
 
-std::uint32_t IndexedAcl::PermissionsOf(const AclId& caller_id) const {
+std::uint32_t IndexedAcl::PermissionsOf(const AclId& caller_id, bool matches_ipv6) const {
   if (caller_id.scheme == "sasl" && caller_id.id == "super") return sasl_permissions_;
   if (caller_id.scheme != "ip") return PermissionsAt(by_id_, {caller_id.scheme, caller_id.id});
   const std::optional<Subnet> host = by_subnet_.empty() ? std::nullopt : Subnet::Parse(caller_id.id);
-  if (!host) return 0;
+  if (!host || (host->is_ipv6 && !matches_ipv6)) return 0;
   std::uint32_t permissions = 0;
-  for (const auto& [mask, by_address] : by_subnet_) permissions |= PermissionsAt(by_address, host->address & mask);
+  for (const auto& [family_and_mask, by_address] : by_subnet_) {
+    const auto& [is_ipv6, mask] = family_and_mask;
+    if (is_ipv6 == host->is_ipv6) permissions |= PermissionsAt(by_address, host->address & mask);
+  }
   return permissions;
 }
 

@@ -16,14 +16,19 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/numeric/int128.h"
 #include "coord/tables.h"
 #include "coord/znode/types.h"
 
 namespace quorate::coord {
 
-// An id of the scheme `ip`, such as "10.1.2.3" or "10.0.0.0/8".
+// From this level on, apply matches the IPv6 ids of the scheme `ip`.
+inline constexpr std::uint32_t kIpv6AclLevel = 13;
+
+// An id of the scheme `ip`, such as "10.1.2.3", "10.0.0.0/8" or "fd00::/8".
 struct Subnet {
-  std::uint32_t address = 0, mask = 0;
+  bool is_ipv6 = false;
+  absl::uint128 address = 0, mask = 0;
   static std::optional<Subnet> Parse(std::string_view text);
 };
 
@@ -35,22 +40,22 @@ class IndexedAcl {
   IndexedAcl& operator=(const IndexedAcl&) = delete;
 
   const Acl& entries() const { return entries_; }
-  std::uint32_t PermissionsOf(const ZnodeCaller& caller) const;
+  std::uint32_t PermissionsOf(const ZnodeCaller& caller, bool matches_ipv6 = true) const;
   // Returns true if `caller` has at least one of `permissions`.
   bool Allows(const ZnodeCaller& caller, std::uint32_t permissions) const {
     return (PermissionsOf(caller) & permissions) != 0;
   }
 
  private:
-  std::uint32_t PermissionsOf(const AclId& caller_id) const;
+  std::uint32_t PermissionsOf(const AclId& caller_id, bool matches_ipv6) const;
 
   const Acl entries_;
   std::uint32_t anyone_permissions_ = 0;
   std::uint32_t sasl_permissions_ = 0;  // The SASL user "super" matches every entry of that scheme.
   // The keys point into entries_.
   absl::btree_map<std::pair<std::string_view, std::string_view>, std::uint32_t> by_id_;
-  // By mask, then by address.
-  absl::btree_map<std::uint32_t, absl::btree_map<std::uint32_t, std::uint32_t>> by_subnet_;
+  // By family and mask, then by address.
+  absl::btree_map<std::pair<bool, absl::uint128>, absl::btree_map<absl::uint128, std::uint32_t>> by_subnet_;
 };
 
 class Acls {

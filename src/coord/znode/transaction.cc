@@ -219,7 +219,8 @@ ZnodeCode ZnodeTransaction::FindAuthorized(const WriteZnodes& write, std::string
   *node = *found;
   if (node->acl == 0) return ZnodeCode::kOk;
   const auto [cached, inserted] = permissions_.try_emplace(node->acl);
-  if (inserted) cached->second = tree_.AclOf(*node)->PermissionsOf(write.caller);
+  const bool matches_ipv6 = run_.state.level.now() >= kIpv6AclLevel;
+  if (inserted) cached->second = tree_.AclOf(*node)->PermissionsOf(write.caller, matches_ipv6);
   return (cached->second & permission) != 0 ? ZnodeCode::kOk : ZnodeCode::kNoAuth;
 }
 

@@ -39,6 +39,18 @@ Result<HostPort> ParseHostPort(std::string_view text) {
   return result;
 }
 
+std::string WithBothFamilies(const std::string& host) {
+  return host == "0.0.0.0" ? "::" : host;
+}
+
+std::string FormatRemoteAddress(std::string_view host, std::uint16_t port) {
+  constexpr std::string_view kMappedPrefix = "::ffff:";
+  host = host.substr(0, host.find('%'));  // ACLs and allow-lists cannot name the zone of a link-local address.
+  if (host.starts_with(kMappedPrefix) && host.find('.') != std::string_view::npos)
+    host.remove_prefix(kMappedPrefix.size());
+  return HostPort{std::string(host), port}.ToString();
+}
+
 Result<HostPort> ParseSocketFile(std::string_view text) {
   constexpr std::size_t kPathBytesMax = sizeof(sockaddr_un::sun_path) - 1;
   const std::size_t length = SocketPathOf(text).size();

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/result.h"
 
@@ -19,6 +21,23 @@ struct HostPort {
 
 // INVALID_ARGUMENT says what is wrong with `text`.
 Result<HostPort> ParseHostPort(std::string_view text);
+
+// The host of a listen address. A caller that must not block looks the name up beforehand, and passes its addresses.
+struct ListenHost {
+  // NOLINTBEGIN(google-explicit-constructor): most callers have only the name.
+  ListenHost(std::string host, std::vector<std::string> found = {})
+      : name(std::move(host)), addresses(std::move(found)) {}
+  ListenHost(const char* host) : name(host) {}
+  // NOLINTEND(google-explicit-constructor)
+
+  std::string name;
+  std::vector<std::string> addresses;
+};
+
+// In etcd, ZooKeeper and Consul, "0.0.0.0" serves IPv6 too. Returns the host to bind for such a setting.
+std::string WithBothFamilies(const std::string& host);
+// Formats a socket's remote address. An IPv4 caller of a port for both families appears with its IPv4 address.
+std::string FormatRemoteAddress(std::string_view host, std::uint16_t port);
 
 inline constexpr std::string_view kSocketFileScheme = "unix://";
 // The same of "unix://PATH"; a PATH that does not begin with a slash is relative, as in etcd.

@@ -3,9 +3,12 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/rc2.h>
 #include <openssl/sha.h>
 
+#include <array>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/codec.h"
@@ -96,14 +99,78 @@ Result<KeyStore> ParseJks(std::string_view file, const std::string& password) {
   return store;
 }
 
+// Returns nullopt unless `part` of a PKCS12 file is encrypted with RC2, and can be decrypted.
+std::optional<std::string> DecryptRc2Part(const PKCS7& part, const std::string& password) {
+  if (!PKCS7_type_is_encrypted(&part) || part.d.encrypted == nullptr) return std::nullopt;
+  const PKCS7_ENC_CONTENT& content = *part.d.encrypted->enc_data;
+  const int cipher = OBJ_obj2nid(content.algorithm->algorithm);
+  if (cipher != NID_pbe_WithSHA1And40BitRC2_CBC && cipher != NID_pbe_WithSHA1And128BitRC2_CBC) return std::nullopt;
+  const std::unique_ptr<PBEPARAM, void (*)(PBEPARAM*)> parameters(
+      static_cast<PBEPARAM*>(ASN1_TYPE_unpack_sequence(ASN1_ITEM_rptr(PBEPARAM), content.algorithm->parameter)),
+      PBEPARAM_free);
+  const ASN1_OCTET_STRING* const encrypted = content.enc_data;
+  if (parameters == nullptr || encrypted == nullptr || encrypted->length == 0 || encrypted->length % RC2_BLOCK != 0)
+    return std::nullopt;
+
+  const auto derive = [&](int purpose, int bytes, unsigned char* out) {
+    return PKCS12_key_gen_utf8(password.c_str(), -1, parameters->salt->data, parameters->salt->length, purpose,
+                               static_cast<int>(ASN1_INTEGER_get(parameters->iter)), bytes, out, EVP_sha1()) == 1;
+  };
+  const int key_bytes = cipher == NID_pbe_WithSHA1And40BitRC2_CBC ? 5 : 16;
+  std::array<unsigned char, RC2_KEY_LENGTH> key{};
+  std::array<unsigned char, RC2_BLOCK> iv{};
+  if (!derive(PKCS12_KEY_ID, key_bytes, key.data()) || !derive(PKCS12_IV_ID, RC2_BLOCK, iv.data())) return std::nullopt;
+
+  // OpenSSL's other interface to RC2 needs the module "legacy", which a static program cannot rely on. Loading it would
+  // also offer the old ciphers to the whole process.
+  std::string plain(static_cast<std::size_t>(encrypted->length), '\0');
+  RC2_KEY schedule;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  RC2_set_key(&schedule, key_bytes, key.data(), 8 * key_bytes);
+  RC2_cbc_encrypt(encrypted->data, reinterpret_cast<unsigned char*>(plain.data()), encrypted->length, &schedule,
+                  iv.data(), RC2_DECRYPT);
+#pragma GCC diagnostic pop
+
+  const auto padding = static_cast<unsigned char>(plain.back());
+  if (padding > RC2_BLOCK) return std::nullopt;
+  plain.resize(plain.size() - padding);
+  return plain;
+}
+
+// Java 8 and cert-manager encrypt the certificates of a store with RC2. This replaces those parts by their plaintext.
+// REQUIRES that the store's MAC has been verified, because the MAC is computed again.
+bool DecryptRc2Parts(PKCS12* pkcs12, const std::string& password) {
+  STACK_OF(PKCS7)* const parts = PKCS12_unpack_authsafes(pkcs12);
+  for (int i = 0; i < sk_PKCS7_num(parts); ++i) {
+    PKCS7* const part = sk_PKCS7_value(parts, i);
+    const std::optional<std::string> plain = DecryptRc2Part(*part, password);
+    if (!plain) continue;
+
+    PKCS7* const replacement = PKCS7_new();
+    PKCS7_set_type(replacement, NID_pkcs7_data);
+    ASN1_STRING_set(replacement->d.data, plain->data(), static_cast<int>(plain->size()));
+    sk_PKCS7_set(parts, i, replacement);
+    PKCS7_free(part);
+  }
+
+  const bool replaced = parts != nullptr && PKCS12_pack_authsafes(pkcs12, parts) == 1 &&
+                        PKCS12_set_mac(pkcs12, password.c_str(), -1, nullptr, 0, 1, nullptr) == 1;
+  sk_PKCS7_pop_free(parts, PKCS7_free);
+  return replaced;
+}
+
 Result<KeyStore> ParsePkcs12(std::string_view file, const std::string& password) {
   const std::unique_ptr<PKCS12, void (*)(PKCS12*)> pkcs12(Decode(d2i_PKCS12, file), PKCS12_free);
   if (pkcs12 == nullptr) return NeedsConversion("it is neither PEM nor PKCS12 nor JKS");
   EVP_PKEY* key = nullptr;
   STACK_OF(X509)* certificates = nullptr;
-  if (PKCS12_parse(pkcs12.get(), password.c_str(), &key, nullptr, &certificates) != 1) {
+  const auto parse = [&] { return PKCS12_parse(pkcs12.get(), password.c_str(), &key, nullptr, &certificates) == 1; };
+  if (!parse()) {
     if (ERR_GET_REASON(ERR_peek_last_error()) == PKCS12_R_MAC_VERIFY_FAILURE) return WrongPassword();
-    return NeedsConversion("its cipher is too old (RC2), or its key has a password of its own");
+    sk_X509_pop_free(std::exchange(certificates, nullptr), X509_free);
+    if (!DecryptRc2Parts(pkcs12.get(), password) || !parse())
+      return NeedsConversion("its cipher is not supported, or its key has a password of its own");
   }
   KeyStore store{KeyPtr(key), {}};
   while (X509* const next = sk_X509_shift(certificates)) store.certificates.emplace_back(next);

@@ -47,7 +47,7 @@ void SetSocketOptions(int fd) {
 std::string RemoteOf(const asio::ip::tcp::socket& socket) {
   boost::system::error_code error;
   const auto endpoint = socket.remote_endpoint(error);
-  return error ? "a peer that is gone" : HostPort{endpoint.address().to_string(), endpoint.port()}.ToString();
+  return error ? "a peer that is gone" : FormatRemoteAddress(endpoint.address().to_string(), endpoint.port());
 }
 
 bool IsFailure(TlsSession::State state) {
@@ -84,9 +84,11 @@ PeerConnection::~PeerConnection() = default;
 void PeerConnection::AcceptTls(TlsContext& context) {
   tls_ = std::make_unique<Tls>(socket_.native_handle());
   tls_->session = context.Accept(tls_->wire);
+  tls_is_optional_ = context.options().accepts_plaintext;
 }
 
 void PeerConnection::DialTls(TlsContext& context, const std::string& host) {
+  if (context.options().dials_plaintext) return;
   tls_ = std::make_unique<Tls>(socket_.native_handle());
   tls_->session = context.Dial(tls_->wire, host);
 }
@@ -99,7 +101,24 @@ void PeerConnection::StartReading() {
   if (tls_ == nullptr) return Read();
   boost::system::error_code ignored;
   socket_.non_blocking(true, ignored);
+  if (tls_is_optional_) {
+    Wait(TlsSession::State::kWantRead, &PeerConnection::DetectTls);
+    return;
+  }
   asio::post(socket_.get_executor(), [self = shared_from_this()] { self->Shake(); });
+}
+
+void PeerConnection::DetectTls() {
+  constexpr char kTlsHandshakeRecord = 0x16;
+  char first = 0;
+  if (::recv(socket_.native_handle(), &first, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN) {
+    Wait(TlsSession::State::kWantRead, &PeerConnection::DetectTls);
+  } else if (first == kTlsHandshakeRecord) {
+    Shake();
+  } else {
+    tls_.reset();
+    Read();
+  }
 }
 
 // Goes on with `then` once the socket is what TLS wants of it.

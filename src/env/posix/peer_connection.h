@@ -92,6 +92,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
 
   struct Tls;
 
+  void DetectTls();
   void Shake();
   void ReadTls();
   bool SpeaksTls() const;
@@ -121,6 +122,7 @@ class PeerConnection : public std::enable_shared_from_this<PeerConnection> {
   std::string staging_;           // of that batch: headers and small payloads
   std::vector<Bytes> large_;      // of that batch: payloads that are not worth a copy
   std::unique_ptr<Tls> tls_;      // null without TLS
+  bool tls_is_optional_ = false;
   bool writing_ = false;
   bool flush_posted_ = false;
   bool finish_ = false;

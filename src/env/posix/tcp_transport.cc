@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/certificate_names.h"
+#include "env/posix/listen_sockets.h"
 #include "env/posix/peer_connection.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/tcp_dial.h"
@@ -183,7 +184,6 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   void TellPosition(Session& session);
   void TellPositions();
 
-  bool ListensOn(const tcp::endpoint& endpoint) const;
   void Accept(tcp::acceptor& acceptor);
   void OnAccept(tcp::acceptor& acceptor, const boost::system::error_code& error, tcp::socket socket);
   void MakeRoomForHandshake();
@@ -218,6 +218,7 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
   PosixClock clock_;
   ComplaintLimiter complaints_;
   std::list<tcp::acceptor> acceptors_;
+  std::vector<HostPort> bound_;            // Their addresses.
   TransportListener* listener_ = nullptr;  // set while running
   std::map<ReplicaId, Peer> peers_;        // nodes stay where they are: sessions point at them
   std::map<const PeerConnection*, Session> sessions_;
@@ -232,35 +233,11 @@ class TcpTransport::Impl final : public PeerConnectionEvents, public std::enable
 Status TcpTransport::Impl::Bind(const std::string& address) {
   const Result<HostPort> wanted = ParseHostPort(address);
   if (!wanted.ok()) return Status::InvalidArgument(options_.listen_flag + ": " + wanted.status().message());
-  const auto failed = [&](const std::string& what, const boost::system::error_code& error) {
-    return Status::Unavailable(options_.listen_flag + " " + address + ": " + what + ": " + error.message());
-  };
-  boost::system::error_code error;
-  tcp::resolver resolver(executor_.context());
-  const auto found =
-      resolver.resolve(wanted.value().host, std::to_string(wanted.value().port), tcp::resolver::passive, error);
-  if (error) return failed("the host does not resolve", error);
-  for (const auto& entry : found) {  // the first that this machine has
-    if (ListensOn(entry.endpoint())) return Status::Ok();
-    tcp::acceptor acceptor(executor_.context());
-    acceptor.open(entry.endpoint().protocol(), error);
-    if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-    if (!error) acceptor.bind(entry.endpoint(), error);
-    if (!error) acceptor.listen(tcp::acceptor::max_listen_connections, error);
-    if (error) continue;
-    acceptors_.push_back(std::move(acceptor));
-    return Status::Ok();
-  }
-  return failed("cannot listen", error);
-}
-
-// The IPv6 wildcard also covers IPv4.
-bool TcpTransport::Impl::ListensOn(const tcp::endpoint& endpoint) const {
-  return std::ranges::any_of(acceptors_, [&endpoint](const tcp::acceptor& acceptor) {
-    const tcp::endpoint bound = acceptor.local_endpoint();
-    const bool covers = bound.address().is_unspecified() && (bound.address().is_v6() || endpoint.address().is_v4());
-    return bound == endpoint || (covers && bound.port() == endpoint.port());
-  });
+  auto sockets = ListenOnTcp(executor_.context(), wanted->host, wanted->port, &bound_);
+  if (!sockets.ok())
+    return Status::Unavailable(options_.listen_flag + " " + address + ": cannot listen: " + sockets.status().message());
+  for (tcp::acceptor& socket : *sockets) acceptors_.push_back(std::move(socket));
+  return Status::Ok();
 }
 
 Status TcpTransport::Impl::BindConfigured() {
@@ -273,7 +250,8 @@ Status TcpTransport::Impl::BindConfigured() {
 Status TcpTransport::Impl::Listen(const std::string& address) {
   if (listening()) return Status::Ok();
   RETURN_IF_ERROR(Bind(address));
-  if (listener_ != nullptr) Accept(acceptors_.front());
+  if (listener_ == nullptr) return Status::Ok();
+  for (tcp::acceptor& acceptor : acceptors_) Accept(acceptor);
   return Status::Ok();
 }
 

@@ -14,12 +14,12 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "env/keys/self_signed.h"
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/certificate_rules.h"
 #include "env/posix/key_store.h"
 #include "env/posix/pem_file.h"
-#include "env/posix/self_signed.h"
 
 namespace quorate::env {
 namespace {

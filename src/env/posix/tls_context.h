@@ -53,6 +53,9 @@ struct TlsOptions {
   std::string dial_certificate_file;
   std::string dial_key_file;
   bool only_tls12 = false;
+  // Only for the peer port, while an ensemble turns TLS on or off one server at a time (ZooKeeper's portUnification).
+  bool accepts_plaintext = false;
+  bool dials_plaintext = false;
 
   // If set, the certificate of an accepted client, or of a dialled server, counts only while its key is listed.
   std::shared_ptr<const ListedKeys> listed_clients = nullptr;

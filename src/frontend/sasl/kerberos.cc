@@ -40,13 +40,23 @@ class KerberosService {
     return status;
   }
 
-  // Maps a principal to a user name. The principal is returned unchanged if it is outside the default realm, contains
-  // an escape, or has more than two components.
+  // Maps a principal to a user name. The principal is returned unchanged if no rule gives it a name, if it contains an
+  // escape, or if it has more than two components.
   std::string UserOf(const std::string& principal) const {
-    const bool plain = principal.find('\\') == std::string::npos && std::ranges::count(principal, '/') <= 1;
-    if (!plain || default_realm_suffix_.empty() || !principal.ends_with(default_realm_suffix_)) return principal;
-    const std::string user = principal.substr(0, principal.find_first_of(options_.remove_host ? "/@" : "@"));
-    return options_.remove_realm ? user : user + default_realm_suffix_;
+    const std::size_t at = principal.find('@');
+    const bool plain = !principal.contains('\\') && std::ranges::count(principal, '/') <= 1;
+    if (!plain || at == std::string::npos) return principal;
+
+    const std::size_t slash = std::min(principal.find('/'), at);
+    std::vector<std::string> components{principal.substr(0, slash)};
+    if (slash < at) components.push_back(principal.substr(slash + 1, at - slash - 1));
+    const std::string realm_suffix = principal.substr(at);
+    std::optional<std::string> user =
+        options_.rules.ShortName(components, realm_suffix.substr(1), realm_suffix == default_realm_suffix_);
+    if (!user) return principal;
+
+    if (!options_.remove_host) user->append(principal, slash, at - slash);
+    return options_.remove_realm ? *user : *user + realm_suffix;
   }
 
   const Gss& gss() const { return gss_; }

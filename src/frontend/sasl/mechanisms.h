@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "frontend/sasl/principal_rules.h"
 #include "frontend/zookeeper/options.h"
 
 namespace quorate::server::zookeeper {
@@ -28,7 +29,8 @@ struct KerberosOptions {
   std::string keytab;
   std::string principal;    // "*" accepts any principal in the keytab.
   std::string config_file;  // The path of krb5.conf. Empty means the system default.
-  // These apply only to principals of the default realm, because another realm's "admin" is a different user.
+  PrincipalRules rules;
+  // These apply only to principals that a rule matches, because another realm's "admin" is a different user.
   bool remove_host = false, remove_realm = false;
 };
 Result<SaslMechanism> MakeKerberosMechanism(const KerberosOptions& options);

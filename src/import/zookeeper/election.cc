@@ -8,8 +8,6 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
-constexpr std::int64_t kEpochMax = std::int64_t{1} << 30;
-
 // Parses "host:2888:3888", or several such addresses separated by '|'. The last port is the election port.
 void AddElectionPorts(const std::string& addresses, Voters* voters) {
   std::istringstream stream(addresses);
@@ -76,16 +74,16 @@ Result<Voters> ParseVoterList(const std::string& list) {
 
 Result<ElectionResult> ElectServer(const std::vector<std::string>& directories, const Voters& voters) {
   std::vector<ServerFiles> servers;
-  std::int64_t epoch = 0;
+  Revision next_epoch = 0;
   for (const std::string& directory : directories) {
     ASSIGN_OR_RETURN(ServerFiles server, ServerFiles::Open(directory));
-    epoch = std::max({epoch, server.current_epoch, server.accepted_epoch, server.last_zxid >> kCounterBits});
-    if (epoch >= kEpochMax) return Status::OutOfRange(server.name + ": its epoch is 2^30 or more");
+    ASSIGN_OR_RETURN(const Revision next_of_server, server.NextEpochZxid());
+    next_epoch = std::max(next_epoch, next_of_server);
     servers.push_back(std::move(server));
   }
   RETURN_IF_ERROR(CheckMajority(servers, voters));
   const auto vote = [](const ServerFiles& server) { return std::pair(server.current_epoch, server.last_zxid); };
-  return ElectionResult{*std::ranges::max_element(servers, {}, vote), (epoch + 1) << kCounterBits};
+  return ElectionResult{*std::ranges::max_element(servers, {}, vote), next_epoch};
 }
 
 }  // namespace quorate::cli::zookeeper

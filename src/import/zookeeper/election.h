@@ -8,10 +8,12 @@
 #include <string>
 #include <vector>
 
+#include "backup/zookeeper/server_files.h"
 #include "client/endpoint.h"
-#include "import/zookeeper/server_files.h"
 
 namespace quorate::cli::zookeeper {
+
+using server::zookeeper_file::ServerFiles;
 
 struct Voters {
   std::set<std::int64_t> ids;

@@ -78,9 +78,9 @@ Status EnsembleMirror::ReceiveZnode(const std::string& path) {
   JuteReader data_in(data.body), acl_in(acl.body);
   coord::ImportedZnode node;
   node.path = path;
-  ReadData(data_in, &node);
+  server::zookeeper_file::ReadData(data_in, &node);
   node.stat = data_in.Stat();
-  node.acl = ReadAcl(acl_in);
+  node.acl = server::zookeeper_file::ReadAcl(acl_in);
   if (!data_in.ok() || !acl_in.ok()) return client_->MalformedReplyError();
   // The cversion that clients see counts creations plus deletions, modulo 2^32. The stored one counts only creations.
   const auto doubled = static_cast<std::uint32_t>(std::int64_t{node.stat.cversion} + node.stat.children);

@@ -14,6 +14,9 @@
 namespace quorate::cli::zookeeper {
 namespace {
 
+using server::zookeeper_file::FormatZxid;
+using server::zookeeper_file::kCounterBits;
+
 constexpr const char* kImportCommand = "import zookeeper";
 constexpr Milliseconds kRedialDelay{100};
 constexpr Milliseconds kProbeTimeout{1'000};  // Short, because clients are waiting and the host may be powered off.

@@ -15,11 +15,14 @@
 #include <string_view>
 #include <vector>
 
+#include "backup/zookeeper/image.h"
 #include "client/etcd_client.h"
-#include "import/zookeeper/image.h"
 #include "quorate/znodes.pb.h"
 
 namespace quorate::cli::zookeeper {
+
+using server::zookeeper_file::DescendantRange;
+using server::zookeeper_file::Image;
 
 class TreeWriter {
  public:

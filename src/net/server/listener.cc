@@ -318,6 +318,7 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   void StopAccepting() {
     accepting = false;
     for (const auto& acceptor : acceptors) acceptor->Close();
+    bound_by_tls.clear();
     for (const auto& [address, acceptor] : added) acceptor->Close();
   }
 
@@ -345,6 +346,8 @@ class Listener::Impl : public std::enable_shared_from_this<Listener::Impl> {
   std::atomic<bool> accepting = true;
   ServerMetrics metrics;
   std::vector<std::shared_ptr<Acceptor>> acceptors;
+  // Their addresses. An address that is listed twice is bound once, unless its TLS settings differ.
+  std::map<const env::TlsContext*, std::vector<env::HostPort>> bound_by_tls;
   std::map<const ListenAddress*, std::shared_ptr<Acceptor>> added;
   const std::shared_ptr<const bool> place = std::make_shared<const bool>(true);  // held by each that was given away
   boost::asio::steady_timer stuck_check;
@@ -367,14 +370,15 @@ Listener::~Listener() {
   Close();
 }
 
-Result<std::uint16_t> Listener::Bind(const std::string& host, std::uint16_t port,
+Result<std::uint16_t> Listener::Bind(const env::ListenHost& host, std::uint16_t port,
                                      std::shared_ptr<env::TlsContext> tls) {
   Impl* const impl = impl_.get();  // which closes it
+  std::vector<env::HostPort>* const same_kind = &impl_->bound_by_tls[tls.get()];
   const auto acceptor = std::make_shared<Acceptor>(
       impl_->context.reactor.context(),
       [impl, tls = std::move(tls)](Acceptor::Protocol::socket socket) { impl->Assign(std::move(socket), tls); });
   impl_->acceptors.push_back(acceptor);
-  Result<std::uint16_t> bound = acceptor->Bind(host, port);
+  Result<std::uint16_t> bound = acceptor->Bind(host, port, same_kind);
   if (!bound.ok()) impl_->StopAccepting();
   return bound;
 }
@@ -398,14 +402,14 @@ void Listener::Accept() {
   for (const auto& acceptor : impl_->acceptors) acceptor->Accept();
 }
 
-Result<std::uint16_t> Listener::Listen(const std::string& host, std::uint16_t port,
+Result<std::uint16_t> Listener::Listen(const env::ListenHost& host, std::uint16_t port,
                                        std::shared_ptr<env::TlsContext> tls) {
   Result<std::uint16_t> bound = Bind(host, port, std::move(tls));
   if (bound.ok()) Accept();
   return bound;
 }
 
-Result<std::shared_ptr<ListenAddress>> Listener::Add(const std::string& host, std::uint16_t port,
+Result<std::shared_ptr<ListenAddress>> Listener::Add(const env::ListenHost& host, std::uint16_t port,
                                                      std::shared_ptr<env::TlsContext> tls, std::string label,
                                                      Take take) {
   if (impl_->draining) return Status::Unavailable("the server is stopping");

@@ -23,6 +23,7 @@
 
 #include "base/result.h"
 #include "base/time_histogram.h"
+#include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "net/connection_origin.h"
 #include "net/http/browser_policy.h"
@@ -179,7 +180,7 @@ class Listener {
   // Takes the port, one more with each call; who connects waits for Accept, and speaks TLS if `tls` is not null. `port`
   // 0 takes a free one; returns the port. A `host` that is "unix://PATH" is a socket file (env/posix/host_port.h), and
   // has no port. UNAVAILABLE names address and reason, and gives all back.
-  Result<std::uint16_t> Bind(const std::string& host, std::uint16_t port,
+  Result<std::uint16_t> Bind(const env::ListenHost& host, std::uint16_t port,
                              std::shared_ptr<env::TlsContext> tls = nullptr);
   // `other`, of another reactor, takes connections that this one accepts: each goes to who has the fewest.
   // This one keeps connections_kept while the others have few. If there is only one other, it keeps a third of many.
@@ -189,13 +190,13 @@ class Listener {
   // is closed by itself.
   void ShareWith(Listener& other);
   void Accept();  // once, after Bind
-  Result<std::uint16_t> Listen(const std::string& host, std::uint16_t port,
+  Result<std::uint16_t> Listen(const env::ListenHost& host, std::uint16_t port,
                                std::shared_ptr<env::TlsContext> tls = nullptr);  // both
   // One more address, at any time after Accept; a failure concerns no other. Its connections bear `label` in their
   // Entrance, and leave a fifth of the places that they find to others. With `take` they are only counted here, and
   // speak what that likes.
   using Take = std::function<void(std::unique_ptr<Stream>)>;
-  Result<std::shared_ptr<ListenAddress>> Add(const std::string& host, std::uint16_t port,
+  Result<std::shared_ptr<ListenAddress>> Add(const env::ListenHost& host, std::uint16_t port,
                                              std::shared_ptr<env::TlsContext> tls, std::string label,
                                              Take take = nullptr);
   void Remove(const std::shared_ptr<ListenAddress>& address);  // its connections are drained

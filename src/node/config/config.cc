@@ -706,13 +706,18 @@ bool IsWildcard(const std::string& host) {
   return host == "0.0.0.0" || host == "::" || host == "*";
 }
 
+HostPort ZooKeeperBindAddress(const ServeConfig& config, const HostPort& address) {
+  return {config.zoo_cfg.empty() ? address.host : env::WithBothFamilies(address.host), address.port};
+}
+
 bool RequiresCertificate(const env::TlsOptions& tls) {
   if (tls.current_context) return RequiresCertificate(tls.Current());
+  if (tls.accepts_plaintext) return false;
   return (tls.client_cert_auth || !tls.ca_file.empty()) && tls.asks == env::TlsOptions::Asks::kInsists;
 }
 
 std::string PeerUrl(const ServeConfig& config, const HostPort& peer) {
-  return (config.peer_tls.enabled() ? "https://" : "http://") + peer.ToString();
+  return (config.peer_tls.enabled() && !config.peer_tls.dials_plaintext ? "https://" : "http://") + peer.ToString();
 }
 
 std::string DescribePorts(const ServeConfig& config) {
@@ -841,7 +846,7 @@ Result<ServeConfig> Validate(const ServeFlags& flags) {
     settings.ensemble.defines_members = true;
     config->zookeeper = std::make_shared<const zookeeper::Settings>(std::move(settings));
   }
-  config->uses_zoo_cfg = !flags.zoo_cfg.empty();
+  config->zoo_cfg = flags.zoo_cfg;
   RETURN_IF_ERROR(SetRequireAuth(flags, &*config));
   RETURN_IF_ERROR(SetSpaceAddresses(flags, &*config));
   RETURN_IF_ERROR(CheckRequireAuth(*config));

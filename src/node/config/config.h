@@ -287,7 +287,7 @@ struct ServeConfig {
   bool require_auth = false;   // No listener serves data without credentials. See node/config/require_auth.h.
   bool anonymous_dns = false;  // DNS ports are exempt from require_auth.
   bool insecure = false;       // The operator has declared the cluster open.
-  bool uses_zoo_cfg = false;
+  std::string zoo_cfg;         // The path of the zoo.cfg, or empty.
   std::string tls_dir;
   std::optional<PortKeys> listed_keys;
   std::string backup_secret_file;
@@ -301,6 +301,9 @@ struct ServeConfig {
 
 // Returns true if `host` stands for all addresses of the machine.
 bool IsWildcard(const std::string& host);
+
+// Returns the address to bind for the peer port or one of ZooKeeper's ports. With a zoo.cfg, 0.0.0.0 serves IPv6 too.
+HostPort ZooKeeperBindAddress(const ServeConfig& config, const HostPort& address);
 
 // Returns true if a listener with these options refuses a client that shows no certificate.
 bool RequiresCertificate(const env::TlsOptions& tls);

@@ -16,6 +16,8 @@ Status RequireAuthError(const std::string& problem) {
 }
 
 Status CheckRequiredCertificates(const ServeConfig& config) {
+  if (config.zookeeper && config.zookeeper->auth.quorum_port_unification)
+    return RequireAuthError("portUnification admits members without TLS: remove it");
   // Without a CA file, the system's CAs would be trusted, and anyone can get a certificate from them.
   if (config.peer_tls.certificate_file.empty() || config.peer_tls.ca_file.empty()) {
     return RequireAuthError(

@@ -39,7 +39,12 @@ std::vector<std::string> ListenHosts(const ServeConfig& config, const coord::Spa
   std::vector<std::string> hosts;
   for (const ClientAddress& address : config.listen_etcd) {
     if (address.host_port.port == 0) continue;
-    if (IsWildcard(address.host_port.host)) return {address.host_port.host};
+    if (IsWildcard(address.host_port.host)) {
+      const HostPort ipv6_wildcard{"::", address.host_port.port};
+      const bool has_both_families =
+          std::ranges::contains(config.listen_etcd, ipv6_wildcard, &ClientAddress::host_port);
+      return {has_both_families ? ipv6_wildcard.host : address.host_port.host};
+    }
     hosts.push_back(address.host_port.host);
   }
   if (hosts.empty()) hosts.emplace_back("127.0.0.1");

@@ -93,7 +93,7 @@ void FillInMembers(const EnsembleSettings& ensemble, ServerId myid, Properties& 
   if (own_line.observer) SetIfEmpty(&flags->join, "true");
   if (ensemble.servers.size() == 1 && ensemble.standalone_enabled) return;
   env::HostPort listen = ensemble.PeerAddress(own_line);
-  if (listen_on_all) listen.host = listen.host.find(':') == std::string::npos ? kAnyHost : "::";
+  if (listen_on_all) listen.host = kAnyHost;
   // Otherwise the node listens on its address in the member table, even if peerPortOffset is later removed.
   if (IsAnyHost(listen.host) || ensemble.servers.size() == 1) SetIfEmpty(&flags->listen_peer, listen.ToString());
 }
@@ -130,19 +130,28 @@ void FillInClientPort(env::HostPort address, Properties& properties, ServeFlags*
   }
 }
 
-Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags) {
+// `may_switch` is false if --initial-cluster replaces the server lines, whose majority a switch in place needs.
+Status CheckNoUnimportedData(Properties& properties, const ServeFlags& flags, bool may_switch) {
   if (properties.Take("awaitImport") || HasMemberData(flags.data_dir)) return Status::Ok();
+  if (std::error_code ignored; may_switch && std::filesystem::exists(flags.data_dir + "/" + kSwitchFile, ignored))
+    return Status::Ok();
+
   for (const char* const key : {"dataDir", "dataLogDir"}) {
     const auto directory = properties.all().find(key);
     if (directory == properties.all().end()) continue;
-    std::string folder = directory->second.text + "/" + kZooKeeperFolder;
-    if (IsLockedOut(folder)) folder += kLockedOutSuffix;
-    if (!HasZooKeeperData(folder)) continue;
+    const std::string folder = directory->second.text + "/" + kZooKeeperFolder;
+    if (IsLockedOut(folder) && HasZooKeeperData(folder + kLockedOutSuffix)) {
+      return Status::FailedPrecondition(
+          folder + kLockedOutSuffix +
+          " holds ZooKeeper's data from before the switch, but this member's own files are gone. To join the running "
+          "ensemble, or to begin with an empty tree, start with --zookeeper awaitImport=false");
+    }
+    if (may_switch || !HasZooKeeperData(folder)) continue;
     return Status::FailedPrecondition(
         folder +
-        " holds ZooKeeper's data, and this member would serve an empty tree. To import the data, start with "
-        "--zookeeper awaitImport=true and --listen-etcd, and run quorate import zookeeper "
-        "(docs/guide/from-zookeeper.md). To begin without it, start with --zookeeper awaitImport=false");
+        " holds ZooKeeper's data, and this member would serve an empty tree. To convert the data, start with a dataDir "
+        "and without --initial-cluster (docs/guide/from-zookeeper.md). To import it, or to begin without it, start "
+        "with --zookeeper awaitImport=true or awaitImport=false");
   }
   return Status::Ok();
 }
@@ -179,13 +188,15 @@ void ApplyAutocreate(const std::string& data_dir, std::size_t server_count, Prop
   if (!creates_directory && !std::filesystem::is_directory(data_dir, ignored))
     properties.Refuse("datadir.autocreate", "the dataDir " + data_dir + " is missing");
 
-  // A volume that still has ZooKeeper's data was not lost. Its node founds the cluster that the import needs.
+  // A volume that still has ZooKeeper's data was not lost. Its node converts that data, or founds the cluster
+  // that an import needs.
   const bool may_found = creates_database || std::filesystem::exists(data_dir + "/" + kInitializeFile, ignored) ||
                          HasZooKeeperData(data_dir + "/" + kZooKeeperFolder);
   if (!may_found && server_count > 1) SetIfEmpty(&flags->join, "true");
 }
 
 Status FillInFlags(Properties& properties, ServeFlags* flags) {
+  const bool may_switch = flags->initial_cluster.empty() && properties.all().contains("dataDir");
   const std::string data_dir = properties.Take("dataDir").value_or(flags->data_dir);
   if (data_dir.empty()) return Status::InvalidArgument("--zoo-cfg: " + flags->zoo_cfg + " has no dataDir");
   const std::string inside = std::filesystem::path(data_dir) / "quorate";
@@ -209,7 +220,7 @@ Status FillInFlags(Properties& properties, ServeFlags* flags) {
   RETURN_IF_ERROR(properties.status());
   RETURN_IF_ERROR(CheckNoHiddenVolume(*flags));
   RETURN_IF_ERROR(CheckZooKeeperHasNotRunAgain(properties, *flags));
-  return CheckNoUnimportedData(properties, *flags);
+  return CheckNoUnimportedData(properties, *flags, may_switch);
 }
 
 }  // namespace

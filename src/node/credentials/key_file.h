@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 #include "coord/space/types.h"
-#include "node/credentials/certificate_authority.h"
+#include "node/authority/certificate_authority.h"
 
 namespace quorate::server {
 

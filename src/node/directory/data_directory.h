@@ -54,7 +54,7 @@ Result<env::KnownPeers> DecodeLivesFile(std::string_view content);
 std::string EncodeServerListFile(const zookeeper::ServerListRecord& record);
 Result<zookeeper::ServerListRecord> DecodeServerListFile(std::string_view content);
 
-// Returns true if the directory has files of etcd. server/etcd_switch handles those before DataDirectory::Open.
+// Returns true if the directory has files of etcd. server/switching handles those before DataDirectory::Open.
 bool HoldsEtcdData(const env::Disk& disk);
 // If this file exists, member/ only imitates etcd's files (server/services/etcd_layout.h).
 inline constexpr const char* kImitationMarker = "member/quorate.txt";

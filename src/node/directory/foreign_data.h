@@ -1,6 +1,6 @@
 // Keeps a node from starting empty in a directory that holds the data of another server. Its clients would take the
 // empty store for the real one. Every way to start a server calls RefuseForeignData before it writes anything. A
-// directory of etcd is not handled here, because server/etcd_switch converts or refuses it. The functions block. Any
+// directory of etcd is not handled here, because server/switching converts or refuses it. The functions block. Any
 // thread.
 #pragma once
 

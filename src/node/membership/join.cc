@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "env/peer_handshake.h"
+#include "env/posix/listen_sockets.h"
 #include "env/posix/peer_frame.h"
 #include "env/posix/socket_wire.h"
 #include "env/posix/tls_context.h"
@@ -82,7 +83,7 @@ class Question {
     stream_.expires_after(kPatience);
     stream_.connect(member_.host, std::to_string(member_.port));
     if (!stream_) return Failed("cannot connect");
-    if (tls_context_ != nullptr) {
+    if (tls_context_ != nullptr && !tls_context_->options().dials_plaintext) {
       boost::system::error_code ignored;
       stream_.socket().non_blocking(true, ignored);
       tls_.emplace(stream_.socket().native_handle(), *tls_context_, member_.host);
@@ -172,18 +173,8 @@ void Accept(JoinAnswer answer, ServeConfig* config) {
 }  // namespace
 
 bool CanListen(const HostPort& address) {
-  using boost::asio::ip::tcp;
   boost::asio::io_context context;
-  boost::system::error_code error;
-  for (const auto& entry :
-       tcp::resolver(context).resolve(address.host, std::to_string(address.port), tcp::resolver::passive, error)) {
-    tcp::acceptor acceptor(context);
-    acceptor.open(entry.endpoint().protocol(), error);
-    if (!error) acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-    if (!error) acceptor.bind(entry.endpoint(), error);
-    if (!error) return true;
-  }
-  return false;
+  return env::ListenOnTcp(context, address.host, address.port).ok();
 }
 
 Inquiry::Options InquiryOptionsOf(const ServeConfig& config, Inquiry::Goal goal) {

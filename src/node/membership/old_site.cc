@@ -5,6 +5,7 @@
 
 #include "base/codec.h"
 #include "base/quantities.h"
+#include "net/ip_address.h"
 
 namespace quorate::server {
 namespace {
@@ -18,7 +19,7 @@ std::string ZoneOfClientUrls(const HostPort& peer) {
 }
 
 bool NamesOwnMachine(const HostPort& address) {
-  return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.");
+  return net::IsLoopback(address.host);
 }
 
 }  // namespace

@@ -1,8 +1,11 @@
 #include "node/process/lock_out.h"
 
 #include <fcntl.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -62,15 +65,24 @@ bool IsLockedOut(const std::filesystem::path& folder) {
 }
 
 // The kernel refuses a read lease on such a file. It grants leases only to the file's owner and root.
+bool IsOpenForWriting(const std::filesystem::path& file) {
+  // These file systems may refuse a lease even if no process has the file open for writing.
+  constexpr std::int64_t kNetworkFileSystems[] = {NFS_SUPER_MAGIC, CIFS_SUPER_MAGIC, SMB2_SUPER_MAGIC};
+  const int descriptor = ::open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (descriptor < 0) return false;
+
+  struct statfs system {};
+  const bool remote = ::fstatfs(descriptor, &system) == 0 && std::ranges::contains(kNetworkFileSystems, system.f_type);
+  ::fcntl(descriptor, F_SETSIG, SIGURG);  // If a writer comes meanwhile, the default signal would end this process.
+  const bool has_writer = !remote && ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+  ::close(descriptor);
+  return has_writer;
+}
+
 bool IsBeingWritten(const std::filesystem::path& folder) {
   std::error_code error;
   for (std::filesystem::recursive_directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
-    const int descriptor = ::open(at->path().c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (descriptor < 0) continue;
-    ::fcntl(descriptor, F_SETSIG, SIGURG);  // If a writer comes meanwhile, the default signal would end this process.
-    const bool has_writer = ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
-    ::close(descriptor);
-    if (has_writer) return true;
+    if (IsOpenForWriting(at->path())) return true;
   }
   return false;
 }
@@ -99,21 +111,24 @@ Status LockOut(const std::filesystem::path& folder, const std::string& server) {
   return SyncPath(std::filesystem::absolute(folder, ignored).parent_path(), O_RDONLY | O_DIRECTORY);
 }
 
-Status RecordLockOut(const std::filesystem::path& data_dir) {
+bool HasRecordedLockOut(const std::filesystem::path& data_dir) {
   std::error_code ignored;
-  if (std::filesystem::exists(data_dir / kLockOutRecord, ignored)) return Status::Ok();
+  return std::filesystem::exists(data_dir / kLockOutRecord, ignored);
+}
+
+Status RecordLockOut(const std::filesystem::path& data_dir) {
+  if (HasRecordedLockOut(data_dir)) return Status::Ok();
   RETURN_IF_ERROR(SyncPath(data_dir / kLockOutRecord, O_WRONLY | O_CREAT | O_NOFOLLOW));
   return SyncPath(data_dir, O_RDONLY | O_DIRECTORY);
 }
 
 Status RefuseAfterWayBack(const std::filesystem::path& data_dir, const std::filesystem::path& folder,
                           const std::string& server) {
-  std::error_code ignored;
-  if (!std::filesystem::exists(data_dir / kLockOutRecord, ignored)) return Status::Ok();
-  return Status::FailedPrecondition(
-      folder.string() + " holds " + server + "'s data again, so this member's data in " + data_dir.string() +
-      " may be outdated. To switch again, move the member's data away, and import once more. If " + server +
-      " has had no writes since, move " + folder.string() + " away instead");
+  if (!HasRecordedLockOut(data_dir)) return Status::Ok();
+  return Status::FailedPrecondition(folder.string() + " holds " + server + "'s data again, so this member's data in " +
+                                    data_dir.string() +
+                                    " may be outdated. To switch again, move the member's data away. If " + server +
+                                    " has had no writes since, move " + folder.string() + " away instead");
 }
 
 }  // namespace quorate::server

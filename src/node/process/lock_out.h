@@ -13,11 +13,15 @@
 namespace quorate::server {
 
 inline constexpr char kLockedOutSuffix[] = ".before-quorate";
+// In a member's directory, this file has the state of a switch in place (server/switching).
+inline constexpr char kSwitchFile[] = "switch";
 
 // Returns true if a plain file has the folder's name.
 bool IsLockedOut(const std::filesystem::path& folder);
 
-// Returns true if a process has one of the folder's files open for writing, as far as the kernel tells.
+// These return true if a process has the file, or one of the folder's files, open for writing, as far as the kernel
+// tells.
+bool IsOpenForWriting(const std::filesystem::path& file);
 bool IsBeingWritten(const std::filesystem::path& folder);
 
 // `server` is "ZooKeeper" or "Consul". The folder need not exist. After a crash, either the folder is where it was, or
@@ -26,6 +30,8 @@ Status LockOut(const std::filesystem::path& folder, const std::string& server);
 
 // Records in Quorate's data directory that all of the old server's folders are locked.
 Status RecordLockOut(const std::filesystem::path& data_dir);
+
+bool HasRecordedLockOut(const std::filesystem::path& data_dir);
 
 // Call it if `folder` has data. Returns FAILED_PRECONDITION if the member in `data_dir` has locked that folder before,
 // because the old server has then run again, and the member lacks its writes.

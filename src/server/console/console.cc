@@ -30,18 +30,12 @@ using Protocol = coord::SpacePort::Wire;
 
 constexpr char kStatusRoute[] = "status", kTrafficRoute[] = "traffic", kConsulRoute[] = "consul";
 
-bool IsLoopbackHost(const std::string& host) {
-  const std::optional<net::IpAddress> address = net::IpAddress::Parse(host);
-  const std::string text = address ? address->ToString() : "";
-  return host == "localhost" || text.starts_with("127.") || text == "::1";
-}
-
 // Returns true if a caller from another machine who reaches the console can be expected to reach `host` too.
 bool IsAsExposedAsConsole(const ServeConfig& config, const std::string& host) {
   const auto is_covered = [&host](const HostPort& console) {
-    return console.port == 0 || console.host == host || IsLoopbackHost(console.host);
+    return console.port == 0 || console.host == host || net::IsLoopback(console.host);
   };
-  return IsWildcard(host) || (!IsLoopbackHost(host) && is_covered(config.listen_admin) &&
+  return IsWildcard(host) || (!net::IsLoopback(host) && is_covered(config.listen_admin) &&
                               std::ranges::all_of(config.listen_etcd, is_covered, &ClientAddress::host_port));
 }
 
@@ -269,7 +263,7 @@ Status Console::CheckPortIsReachable(const Call& call, Protocol protocol) const 
   const std::string name = consul ? "Consul" : "ZooKeeper";
   if (ports.empty())
     return {StatusCode::kUnimplemented, "this member has no " + name + " port for the space " + call.space};
-  const bool caller_is_local = IsLoopbackHost(net::HostWithoutPort(call.request.peer));
+  const bool caller_is_local = net::IsLoopback(net::HostWithoutPort(call.request.peer));
   const auto is_reachable = [&](const ClientAddress& port) {
     const bool needs_certificate =
         consul ? port.tls && RequiresCertificate(config.etcd_tls)

@@ -16,9 +16,9 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
 }
 
 Status DnsPort::Listen(HostPort address, std::size_t connections_max) {
-  ASSIGN_OR_RETURN(address.port,
-                   tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max).Listen(address));
-  return udp_servers_.emplace_back(reactor_, responder_).Listen(address);
+  DnsTcpServer& tcp_server = tcp_servers_.emplace_back(reactor_, responder_, pacer_, connections_max);
+  ASSIGN_OR_RETURN(address.port, tcp_server.Listen(address, &tcp_addresses_));
+  return udp_servers_.emplace_back(reactor_, responder_).Listen(address.host, address.port, &udp_addresses_);
 }
 
 void DnsPort::Serve(std::unique_ptr<net::Stream> stream, std::size_t connections_max) {

@@ -4,6 +4,7 @@
 
 #include <list>
 #include <string>
+#include <vector>
 
 #include "frontend/dns/responder.h"
 #include "server/consul/dns/catalog_directory.h"
@@ -32,6 +33,7 @@ class DnsPort {
   frontend::dns::Responder responder_;
   std::list<DnsTcpServer> tcp_servers_;
   std::list<DnsUdpServer> udp_servers_;
+  std::vector<HostPort> tcp_addresses_, udp_addresses_;  // An address that is listed twice is bound once.
 };
 
 }  // namespace quorate::server::consul

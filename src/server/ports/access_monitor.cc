@@ -27,9 +27,7 @@ constexpr std::uint64_t kRefreshIntervalNs = kSecond;
 constexpr std::uint64_t kRefreshIntervalPerReplicaNs = 2 * kMillisecond;
 
 bool IsOnLoopback(const HostPort& address) {
-  const std::optional<net::IpAddress> ip = net::IpAddress::Parse(address.host);
-  const std::string host = ip ? ip->ToString() : address.host;
-  return (ip && host.starts_with("127.")) || host == "localhost" || host == "::1";
+  return net::IsLoopback(address.host);
 }
 
 ListenerAccess MakeListener(const ServeConfig& config, const char* protocol, const char* protection,
@@ -192,7 +190,7 @@ void MarkDnsWithoutToken(const ServeConfig& config, const coord::consul::Store& 
 }  // namespace
 
 Status CheckMayFound(const ServeConfig& config) {
-  const bool replaces_other_server = config.uses_etcd_flags || config.uses_zoo_cfg ||
+  const bool replaces_other_server = config.uses_etcd_flags || !config.zoo_cfg.empty() ||
                                      (config.consul != nullptr && config.consul->api.is_consul_server());
   if (replaces_other_server) return Status::Ok();
 

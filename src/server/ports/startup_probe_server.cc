@@ -6,6 +6,7 @@
 #include "net/reactor.h"
 #include "net/server/listener.h"
 #include "node/config/secrets.h"
+#include "node/config/zookeeper/settings.h"
 
 namespace quorate::server {
 namespace {
@@ -20,6 +21,12 @@ Status CheckPortsAreFree(const ServeConfig& config) {
   std::vector<ClientAddress> addresses = config.listen_etcd;
   addresses.insert(addresses.end(), config.listen_metrics.begin(), config.listen_metrics.end());
   if (config.listen_admin.port != 0) addresses.push_back({config.listen_admin, false});
+  if (config.zookeeper) {
+    std::vector<HostPort> zookeeper_ports = config.zookeeper->listen;
+    if (config.zookeeper->auth.listen_secure) zookeeper_ports.push_back(*config.zookeeper->auth.listen_secure);
+    for (const HostPort& port : zookeeper_ports) addresses.push_back({ZooKeeperBindAddress(config, port), false});
+  }
+
   env::AsioExecutor executor;
   net::Reactor reactor(executor.context());
   for (const ClientAddress& address : addresses) {

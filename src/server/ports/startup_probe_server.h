@@ -15,7 +15,7 @@
 
 namespace quorate::server {
 
-// Returns an error if one of the etcd, metrics and admin addresses cannot be bound now.
+// Returns an error if one of the etcd, ZooKeeper, metrics and admin addresses cannot be bound now.
 Status CheckPortsAreFree(const ServeConfig& config);
 
 class StartupProbeServer {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "env/posix/listen_sockets.h"
 #include "node/config/require_auth.h"
 #include "node/config/reserved_ports.h"
 #include "node/config/zookeeper/settings.h"
@@ -55,6 +56,7 @@ void SpacePorts::Reconcile(const coord::SpaceTable& table) {
   }
   std::erase_if(ports_, [&](const auto& entry) {
     const auto& [title, port] = entry;
+    if (port.group && port.is_duplicate) return true;  // The port that has its addresses may be closing.
     const auto match = wanted.find(title);
     if (!port.group || (match != wanted.end() && match->second.group == port.group)) return false;
     if (port.address == nullptr) return true;
@@ -67,7 +69,29 @@ void SpacePorts::Reconcile(const coord::SpaceTable& table) {
   }
 }
 
-Status SpacePorts::Open(Port& port, const std::string& host) {
+Result<std::vector<std::string>> SpacePorts::MissingIps(const SpaceAddress& target, const env::ListenHost& host) const {
+  const std::uint16_t number = target.address.host_port.port;
+  std::vector<HostPort> bound;
+  for (const auto& [title, other] : ports_) {
+    const bool is_same_port = other.target.space == target.space && other.target.protocol == target.protocol &&
+                              other.target.address.tls == target.address.tls &&
+                              other.target.address.host_port.port == number;
+    if (!is_same_port) continue;
+    for (const std::string& ip : other.bound_ips) bound.push_back({ip, number});
+  }
+
+  // Only a bind shows which addresses the machine has. These sockets are closed again at once.
+  const auto sockets = env::ListenOnTcp(reactor_.context(), host, number, &bound);
+  if (!sockets.ok()) {
+    return Status::Unavailable("cannot listen on " + target.address.host_port.ToString() + ": " +
+                               sockets.status().message());
+  }
+  std::vector<std::string> ips;
+  for (const auto& socket : *sockets) ips.push_back(socket.local_endpoint().address().to_string());
+  return ips;
+}
+
+Status SpacePorts::Open(Port& port, env::ListenHost host) {
   const auto& [space, protocol, address] = port.target;
   const auto failed = [&port](const Status& error) {
     port.datagrams.reset();
@@ -75,10 +99,19 @@ Status SpacePorts::Open(Port& port, const std::string& host) {
   };
   if (const Status allowed = CheckSpacePortRequiresAuth(config_, protocol, address.tls); !allowed.ok())
     return failed(allowed);
+
+  if (env::SocketPathOf(host.name).empty()) {
+    Result<std::vector<std::string>> missing = MissingIps(port.target, host);
+    if (!missing.ok()) return failed(missing.status());
+    port.is_duplicate = missing->empty();
+    if (port.is_duplicate) return Status::Ok();
+    host.addresses = *std::move(missing);
+  }
+
   if (protocol == PortProtocol::kDns) {
     port.datagrams = std::make_unique<consul::DnsUdpServer>(
         reactor_, std::bind_front(&ConnectionRelay::ForwardDnsQuery, &relay_, space));
-    if (const Status bound = port.datagrams->Listen({host, address.host_port.port}); !bound.ok()) return failed(bound);
+    if (const Status bound = port.datagrams->Listen(host, address.host_port.port); !bound.ok()) return failed(bound);
   }
   net::Listener::Take on_accept;
   if (protocol != PortProtocol::kEtcd) on_accept = std::bind_front(&ConnectionRelay::Accept, &relay_, space, protocol);
@@ -89,6 +122,7 @@ Status SpacePorts::Open(Port& port, const std::string& host) {
       listener_.Add(host, address.host_port.port, std::move(tls), space, std::move(on_accept));
   if (!added.ok()) return failed(added.status());
   port.address = *std::move(added);
+  port.bound_ips = std::move(host.addresses);
   LogInfo(DescribePort(port.target));
   return Status::Ok();
 }
@@ -107,19 +141,20 @@ void SpacePorts::TryOpen(Port& port) {
 
 void SpacePorts::OnResolved(Port& port, const Result<net::Resolver::Addresses>& addresses) {
   port.lookup = nullptr;
-  if (addresses.ok()) return RecordAttempt(port, Open(port, addresses->front().ToString()));
+  if (addresses.ok())
+    return RecordAttempt(port, Open(port, net::ToListenHost(port.target.address.host_port.host, *addresses)));
   RecordAttempt(port, Status::Unavailable(DescribePort(port.target) + ": " + addresses.status().message()));
 }
 
 void SpacePorts::RecordAttempt(Port& port, const Status& opened) {
   if (!opened.ok() && port.problem.empty()) LogWarn(opened.message() + "; trying again every second");
   port.problem = opened.message();
-  opened_any_ = opened_any_ || opened.ok();
+  opened_any_ = opened_any_ || port.address != nullptr;
 }
 
 void SpacePorts::RetryFailedPorts() {
   for (auto& [title, port] : ports_) {
-    if (port.address == nullptr) TryOpen(port);
+    if (port.address == nullptr && !port.is_duplicate) TryOpen(port);
   }
 }
 

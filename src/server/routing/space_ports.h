@@ -55,10 +55,14 @@ class SpacePorts {
     std::string problem = {};
     std::shared_ptr<net::Resolver::Done> lookup = nullptr;  // Set while the host name is being looked up.
     int retries_during_lookup = 0;
+    std::vector<std::string> bound_ips = {};
+    bool is_duplicate = false;  // Another spelling of the host has all of its addresses, so it opens nothing.
   };
 
   std::vector<ClientAddress> AddressesOf(const coord::SpacePort& port) const;
-  Status Open(Port& port, const std::string& host);  // `host` is the port's host, or the address that it resolves to.
+  // Returns the IP addresses of `host` that this machine has, and on which the same port of the space is not open yet.
+  Result<std::vector<std::string>> MissingIps(const SpaceAddress& target, const env::ListenHost& host) const;
+  Status Open(Port& port, env::ListenHost host);
   void TryOpen(Port& port);
   void OnResolved(Port& port, const Result<net::Resolver::Addresses>& addresses);
   void RecordAttempt(Port& port, const Status& opened);

@@ -52,7 +52,7 @@ class AdminHttpPorts::Endpoint final : public net::HttpService {
                   this) {}
   ~Endpoint() override { listener_.Close(); }
 
-  Status Listen(const env::HostPort& address) { return listener_.Listen(address.host, address.port).status(); }
+  Status Listen(const env::ListenHost& host, std::uint16_t port) { return listener_.Listen(host, port).status(); }
 
   void Handle(const net::HttpRequest& request, std::function<void(net::HttpResponse)> done) override {
     if (request.method != "GET" && request.method != "HEAD") return done({.status = 405, .body = "use GET\n"});
@@ -80,16 +80,16 @@ Status AdminHttpPorts::Open(DeferredBinder& binder) {
        {std::tuple(std::string("admin.serverPort"), settings.admin_server, &RouteCommands),
         std::tuple(std::string("metricsProvider.httpPort"), settings.metrics, &RouteMetrics)}) {
     if (address.endpoint.port == 0) continue;
-    const auto bind = [this, key = key, address = address, route = route](const Result<std::string>& host) {
+    const auto bind = [this, key = key, address = address, route = route](const Result<env::ListenHost>& host) {
       auto endpoint = std::make_unique<Endpoint>(context_, info_, route);
-      const Status status = host.ok() ? endpoint->Listen({*host, address.endpoint.port}) : host.status();
+      const Status status = host.ok() ? endpoint->Listen(*host, address.endpoint.port) : host.status();
       if (!status.ok() && address.port_is_explicit) return Status(status.code(), key + ": " + status.message());
       status.ok() ? LogInfo(key + " is open on " + address.endpoint.ToString())
                   : LogWarn(key + " stays closed: " + status.message());
       endpoints_.push_back(std::move(endpoint));
       return Status::Ok();
     };
-    RETURN_IF_ERROR(binder.Add(address.endpoint.host, bind));
+    RETURN_IF_ERROR(binder.Add(ZooKeeperBindAddress(context_.config, address.endpoint).host, bind));
   }
   return Status::Ok();
 }

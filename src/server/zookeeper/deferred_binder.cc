@@ -26,7 +26,7 @@ void DeferredBinder::Stop() {
 }
 
 Status DeferredBinder::Add(const std::string& host, Bind bind) {
-  if (!awaits_import_) return bind(host);
+  if (!awaits_import_) return bind(env::ListenHost(host));
   if (unbound_.empty()) ScheduleRetry();
   unbound_.push_back({host, std::move(bind)});
   return Status::Ok();
@@ -46,12 +46,12 @@ void DeferredBinder::TryBindAll() {
   for (PendingBind& pending : unbound_) {
     if (pending.bound || pending.lookup != nullptr) continue;
     if (!net::NeedsLookup(pending.host)) {
-      TryBind(pending, pending.host);
+      TryBind(pending, env::ListenHost(pending.host));
       continue;
     }
     pending.lookup = resolver_.Resolve(pending.host, [&pending](const Result<net::Resolver::Addresses>& addresses) {
       pending.lookup = nullptr;
-      if (addresses.ok()) return TryBind(pending, addresses->front().ToString());
+      if (addresses.ok()) return TryBind(pending, net::ToListenHost(pending.host, *addresses));
       TryBind(pending, Status::Unavailable(pending.host + ": " + addresses.status().message()));
     });
   }
@@ -60,7 +60,7 @@ void DeferredBinder::TryBindAll() {
   LogInfo("the import has finished: ZooKeeper's port is open");
 }
 
-void DeferredBinder::TryBind(PendingBind& pending, const Result<std::string>& host) {
+void DeferredBinder::TryBind(PendingBind& pending, const Result<env::ListenHost>& host) {
   const Status status = pending.bind(host);
   pending.bound = status.ok();
   if (!status.ok() && !std::exchange(pending.warned, true))

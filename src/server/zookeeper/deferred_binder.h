@@ -21,7 +21,7 @@ namespace quorate::server::zookeeper {
 class DeferredBinder {
  public:
   // Receives the host to bind, or the error of its lookup.
-  using Bind = std::function<Status(const Result<std::string>& host)>;
+  using Bind = std::function<Status(const Result<env::ListenHost>& host)>;
 
   DeferredBinder(bool awaits_import, const coord::ZnodeFeed& feed, env::Executor& executor);
   DeferredBinder(const DeferredBinder&) = delete;
@@ -48,7 +48,7 @@ class DeferredBinder {
 
   void ScheduleRetry();
   void TryBindAll();
-  static void TryBind(PendingBind& pending, const Result<std::string>& host);
+  static void TryBind(PendingBind& pending, const Result<env::ListenHost>& host);
 
   const bool awaits_import_;
   bool stopped_ = false;

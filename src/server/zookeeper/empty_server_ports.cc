@@ -30,15 +30,16 @@ std::string EmptyServerAnswer(const std::string& word, const AdminSettings& admi
 
 }  // namespace
 
-EmptyServerPorts::EmptyServerPorts(const ServeConfig& config) : settings_(config.zookeeper) {
-  OpenPeerPort(config);
+EmptyServerPorts::EmptyServerPorts(const ServeConfig& config, PeerPort peer_port) : settings_(config.zookeeper) {
+  if (peer_port == PeerPort::kOpen) OpenPeerPort(config);
   for (const env::HostPort& address : settings_->listen) {
     if (settings_->await_import) break;  // The port still belongs to the old ZooKeeper server.
     auto acceptor = std::make_shared<net::Acceptor>(executor_.context(),
                                                     std::bind_front(&EmptyServerPorts::AnswerFourLetterWord, this));
-    if (acceptor->Bind(address.host, address.port).ok()) acceptors_.push_back(std::move(acceptor));
+    if (acceptor->Bind(ZooKeeperBindAddress(config, address).host, address.port).ok())
+      acceptors_.push_back(std::move(acceptor));
   }
-  thread_ = std::thread([this, peer = config.listen_peer.ToString()] {
+  thread_ = std::thread([this, peer = ZooKeeperBindAddress(config, config.listen_peer).ToString()] {
     if (transport_) {
       transport_->Start(this);
       ListenToPeers(peer, /*logged=*/false);

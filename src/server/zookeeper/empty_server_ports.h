@@ -21,9 +21,11 @@ namespace quorate::server::zookeeper {
 
 class EmptyServerPorts : private env::TransportListener {
  public:
+  enum class PeerPort : std::uint8_t { kOpen, kClosed };  // During a switch in place, the switch has that port.
+
   // A client port that cannot be bound stays closed, and the node reports that error later. The peer port is retried,
   // because the name of a new host may not resolve yet.
-  explicit EmptyServerPorts(const ServeConfig& config);
+  explicit EmptyServerPorts(const ServeConfig& config, PeerPort peer_port = PeerPort::kOpen);
   ~EmptyServerPorts() override;
 
   std::uint64_t mark() const { return mark_; }  // Random, so that the server can recognize its own report.

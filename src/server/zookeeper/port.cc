@@ -1,5 +1,6 @@
 #include "server/zookeeper/port.h"
 
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -111,9 +112,11 @@ class PortImpl final : public Port {
           client->Serve(service_);
         });
     acceptors_.push_back(acceptor);
-    return binder_.Add(address.host, [acceptor, port = address.port](const Result<std::string>& host) {
+    const std::string bind_host = ZooKeeperBindAddress(context_.config, address).host;
+    return binder_.Add(bind_host, [acceptor, port = address.port,
+                                   bound = &bound_by_tls_[secure]](const Result<env::ListenHost>& host) {
       RETURN_IF_ERROR(host.status());
-      RETURN_IF_ERROR(acceptor->Bind(*host, port).status());
+      RETURN_IF_ERROR(acceptor->Bind(*host, port, bound).status());
       acceptor->Accept();
       return Status::Ok();
     });
@@ -129,6 +132,7 @@ class PortImpl final : public Port {
   InitialAcl initial_acl_{context_};
   AdminHttpPorts http_{context_, server_info_};
   std::vector<std::shared_ptr<net::Acceptor>> acceptors_;
+  std::map<bool, std::vector<env::HostPort>> bound_by_tls_;  // Their addresses.
   DeferredBinder binder_{settings_.await_import, context_.host.machine().znodes(), context_.executor};
   DirectoryGuard directory_guard_{binder_, context_.executor};
 };

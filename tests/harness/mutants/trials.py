@@ -56,7 +56,7 @@ COVERAGE = {
     "server/console/": Coverage("server", "", "access/console"),
     "server/consul/": Coverage("server", "", "consul/checks consul/dns consul/operating consul/members consul/liveness consul/login "
                                "consul/large_requests access/console"),
-    "server/etcd_switch/": Coverage("server", "", "compat/etcd_switch"),
+    "server/switching/": Coverage("server", "", "compat/etcd_switch"),
     "server/ports/access_monitor": Coverage("server", "", "access/access access/require_auth"),
     "server/zookeeper/": Coverage("server", "", ZOOKEEPER_SERVER_SUITES + " zookeeper/quota"),
     "server/routing/": Coverage("server", "", "spaces/routing spaces/lifecycle spaces/metrics process/drain"),

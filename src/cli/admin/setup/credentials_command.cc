@@ -18,8 +18,8 @@
 #include "cli/common/connection_flags.h"
 #include "client/profile.h"
 #include "coord/auth/credential.h"
+#include "node/authority/certificate_authority.h"
 #include "node/config/config.h"
-#include "node/credentials/certificate_authority.h"
 #include "toolkit/json.h"
 
 namespace quorate::cli {

@@ -101,6 +101,8 @@ Result<NodePlan> PlanNode(const std::string& name, const std::string& address, s
   if (const Result<env::HostPort> with_port = env::ParseHostPort(address);
       !server::IsValidHost(address) && with_port.ok())
     plan.client = *with_port;
+  if (address.starts_with('[') && address.ends_with(']')) plan.client.host = address.substr(1, address.size() - 2);
+
   const std::string& host = plan.client.host;
   const bool has_ports = plan.client.port != 0 && plan.client.port <= UINT16_MAX - kPortsPerNode;
   if (server::IsValidHost(host) && !server::IsWildcard(host) && !host.starts_with('*') && has_ports) return plan;

@@ -24,7 +24,7 @@
 
 #include "cli/admin/setup/local_node.h"
 #include "env/posix/host_port.h"
-#include "node/credentials/certificate_authority.h"
+#include "node/authority/certificate_authority.h"
 #include "toolkit/settings.h"
 
 namespace quorate::cli::setup {

@@ -14,7 +14,7 @@
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
-#include "node/credentials/certificate_authority.h"
+#include "node/authority/certificate_authority.h"
 #include "toolkit/connection.h"
 #include "toolkit/output.h"
 

@@ -142,10 +142,14 @@ Result<server::ServeConfig> BuildServeConfig(const EtcdSettings& settings) {
   return server::Validate(flags);
 }
 
+env::HostPort BindAddressOf(const EtcdUrl& url) {
+  return {env::WithBothFamilies(url.address.host), url.address.port};
+}
+
 std::vector<server::ClientAddress> ToClientAddresses(const std::vector<EtcdUrl>& urls) {
   std::vector<server::ClientAddress> ports;
   ports.reserve(urls.size());
-  for (const EtcdUrl& url : urls) ports.push_back({url.address, url.tls});
+  for (const EtcdUrl& url : urls) ports.push_back({BindAddressOf(url), url.tls});
   return ports;
 }
 
@@ -159,7 +163,7 @@ void SetPorts(const EtcdPorts& ports, EtcdSettings* settings, server::ServeConfi
   std::vector<server::HostPort> peers;
   for (const EtcdUrl& url : PeerUrlsByReach(ports)) {
     if (url.tls == config->peer_tls.enabled()) {
-      peers.push_back(url.address);
+      peers.push_back(BindAddressOf(url));
     } else {
       settings->warnings.push_back("--listen-peer-urls: " + url.text + " stays closed, because the peers use TLS");
     }

@@ -65,7 +65,7 @@ TEST(EtcdMemberTest, InitialClusterOrderDoesNotAffectIds) {
   EXPECT_EQ(first->config.cluster, reordered->config.cluster);
   EXPECT_EQ(first->config.self, reordered->config.self);
   EXPECT_EQ(first->config.members, reordered->config.members);
-  EXPECT_EQ(first->config.listen_peer, (server::HostPort{"0.0.0.0", 2380}));
+  EXPECT_EQ(first->config.listen_peer, (server::HostPort{"::", 2380}));
   EXPECT_EQ(first->config.advertise_peer, (server::HostPort{"b", 2380}));
   EXPECT_FALSE(first->config.join);
 }

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "net/ip_address.h"
 #include "toolkit/default_route.h"
 
 namespace quorate::cli {
@@ -71,7 +72,7 @@ std::vector<EtcdUrl> PeerUrlsByReach(const EtcdPorts& ports) {
   std::ranges::stable_sort(urls, {}, [](const EtcdUrl& url) {
     const std::string& host = url.address.host;
     if (url.is_wildcard()) return host == "::" ? 0 : 1;
-    return host == "localhost" || host == "::1" || host.starts_with("127.") ? 3 : 2;
+    return net::IsLoopback(host) ? 3 : 2;
   });
   return urls;
 }

@@ -61,25 +61,14 @@ void ReadRequiredSchemes(Properties& properties, frontend::zookeeper::Options* o
   if (options->required_schemes.empty()) properties.Refuse("enforce.auth.enabled", "it needs enforce.auth.schemes");
 }
 
-void RefuseQuorumSasl(Properties& properties) {
-  for (const std::string key : {"enableSasl", "learnerRequireSasl", "serverRequireSasl"}) {
-    if (!TakeEnabled(properties, "quorum.auth." + key)) continue;
-    properties.Refuse("quorum.auth." + key,
-                      "members authenticate each other with certificates, not with SASL: use sslQuorum=true");
-  }
-  for (const auto& [key, value] : properties.all()) {
-    if (key.starts_with("quorum.auth.")) properties.Take(key);  // They have no effect while quorum SASL is off.
-  }
-}
-
 }  // namespace
 
 AuthSettings ReadAuthSettings(Properties& properties, frontend::zookeeper::Options* options) {
   AuthSettings auth;
-  RefuseQuorumSasl(properties);
   ReadProviders(properties, options);
   ReadSuperUsers(properties, options);
   ReadTls(properties, &auth);
+  ReadQuorumAuth(properties, &auth);
   if (auth.tls != nullptr) options->schemes.emplace_back("x509");
   ReadRequiredSchemes(properties, options);
   auth.sasl = ReadSasl(properties, std::ranges::count(options->required_schemes, "sasl") > 0);

@@ -16,6 +16,7 @@
 #include "env/posix/host_port.h"
 #include "env/posix/tls_context.h"
 #include "frontend/sasl/mechanisms.h"
+#include "node/config/zookeeper/jaas.h"
 #include "node/config/zookeeper/properties.h"
 
 namespace quorate::server::zookeeper {
@@ -26,7 +27,9 @@ struct AuthSettings {
   std::vector<env::HostPort> more_secure;      // Further addresses of the TLS port.
   bool port_unification = false;               // The plaintext ports also accept TLS.
   std::shared_ptr<env::TlsContext> tls;        // Null unless one of the two options above is set.
-  std::optional<env::TlsOptions> quorum_tls;   // Set if sslQuorum is enabled.
+  std::optional<env::TlsOptions> quorum_tls;   // From sslQuorum, or from the passwords of quorum.auth.
+  bool quorum_port_unification = false;        // The peer port accepts connections with and without TLS.
+  std::string quorum_warning;                  // Names a protection of the peer links that another one has replaced.
   bool verify_member_hosts = false;            // Check peer certificates against the members' hosts.
   coord::Acl initial_acl;                      // See server/zookeeper/initial_acl.h.
 };
@@ -42,9 +45,12 @@ bool IsSecretKey(std::string_view key);
 // Returns the --zookeeper value `list` with its secrets hidden, for printing.
 std::string RedactSecrets(std::string_view list);
 
-// Helpers of ReadAuthSettings(), defined in sasl_settings.cc and tls_settings.cc.
+// Helpers of ReadAuthSettings(), defined in sasl_settings.cc, tls_settings.cc and quorum_auth.cc.
 SaslMechanism ReadSasl(Properties& properties, bool required);
 void ReadTls(Properties& properties, AuthSettings* auth);
+void ReadQuorumAuth(Properties& properties, AuthSettings* auth);  // Call it after ReadTls().
+// Returns the login modules of a section of the JAAS file, or none if the file lacks that section.
+Result<std::vector<LoginModule>> ReadJaasSection(Properties& properties, const std::string& section);
 // Consumes a boolean key that defaults to false, and returns its value.
 bool TakeEnabled(Properties& properties, std::string_view key);
 // Reads a hand-written text file, and passes it through NormalizeText().

@@ -25,8 +25,6 @@ constexpr auto kSecurityKeys = std::to_array<SecurityKey>({
     {"metricsProvider.httpsPort", ""},
     {"metricsProvider.ssl.", ""},
     {"oraclePath", ""},
-    {"quorum.auth.learnerRequireSasl", "false"},
-    {"quorum.auth.serverRequireSasl", "false"},
     {"secureClientPort", "0"},
     {"sessionRequireClientSASLAuth", "false"},
     {"ssl.authProvider", "x509"},

@@ -19,7 +19,8 @@ bool IsAscii(unsigned char c) {
 // A recursive descent parser. Fail() discards the remaining input, so every loop ends after an error.
 class JaasParser {
  public:
-  JaasParser(std::string_view text, const std::string& file) : text_(text), rest_(text), file_(file) {}
+  JaasParser(std::string_view text, const std::string& file, const FindJavaProperty& find_property)
+      : text_(text), rest_(text), file_(file), find_property_(find_property) {}
 
   Result<std::vector<LoginModule>> ParseSection(std::string_view section) {
     std::vector<LoginModule> found;
@@ -52,12 +53,30 @@ class JaasParser {
       const bool quoted = NextIsQuote();
       value = ParseWord("a value in double quotes");
       if (!quoted && !std::ranges::all_of(value, IsAscii)) Fail("expected a value in straight double quotes");
-      if (wanted && value.find('}', value.find("${")) != std::string::npos) {
-        Fail("Java properties, ${...}, are not expanded: write the value out");
-      }
+      if (wanted) value = ExpandProperties(value);
     }
     if (!NextIs("}")) Expect(";");
     return module;
+  }
+
+  // Java leaves ${{...}} and an unclosed ${ as they are, and does not expand the value of a property again.
+  std::string ExpandProperties(std::string_view value) {
+    std::string expanded;
+    for (std::size_t start = value.find("${"); start != std::string_view::npos; start = value.find("${")) {
+      const bool is_literal = value.substr(start).starts_with("${{");
+      const std::size_t end = value.find(is_literal ? "}}" : "}", start);
+      if (end == std::string_view::npos) break;
+
+      if (is_literal) {
+        expanded += value.substr(0, end + 1);
+      } else {
+        const std::optional<std::string> found = find_property_(std::string(value.substr(start + 2, end - start - 2)));
+        if (!found) Fail("the Java property in ${...} is not set: pass it as -DNAME=VALUE in SERVER_JVMFLAGS");
+        expanded.append(value.substr(0, start)).append(found.value_or(""));
+      }
+      value.remove_prefix(end + 1);
+    }
+    return expanded.append(value);
   }
 
   std::string ParseWord(const std::string& expected) {
@@ -129,13 +148,15 @@ class JaasParser {
   const std::string_view text_;
   std::string_view rest_;
   const std::string& file_;
+  const FindJavaProperty& find_property_;
   Status status_;
 };
 
 }  // namespace
 
-Result<std::vector<LoginModule>> ParseJaas(std::string_view text, const std::string& file, std::string_view section) {
-  return JaasParser(text, file).ParseSection(section);
+Result<std::vector<LoginModule>> ParseJaas(std::string_view text, const std::string& file, std::string_view section,
+                                           const FindJavaProperty& find_property) {
+  return JaasParser(text, file, find_property).ParseSection(section);
 }
 
 }  // namespace quorate::server::zookeeper

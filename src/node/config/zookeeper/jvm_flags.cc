@@ -1,11 +1,20 @@
 #include "node/config/zookeeper/jvm_flags.h"
 
+#include <pwd.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <sstream>
 
 namespace quorate::server::zookeeper {
 namespace {
+
+// This is their order on the JVM's command line, where the last flag wins. Kafka's scripts read the second and third.
+constexpr const char* kServerVariables[] = {"JAVA_TOOL_OPTIONS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS",
+                                            "JVMFLAGS"};
+constexpr std::string_view kZooKeeperPrefix = "zookeeper.";
 
 // An entry that ends in a dot matches all keys with that prefix.
 bool MatchesAnyKey(std::string_view key, std::initializer_list<std::string_view> entries) {
@@ -23,14 +32,40 @@ bool IsReadOnlyFromFile(std::string_view key) {
 }
 
 bool IsOfKind(std::string_view key, JvmFlags kind) {
-  constexpr std::string_view kPrefix = "zookeeper.";
   if (kind == JvmFlags::kOverriddenByFile)
-    return key.starts_with(kPrefix) && !IsReadOnlyFromFile(key.substr(kPrefix.size()));
+    return key.starts_with(kZooKeeperPrefix) && !IsReadOnlyFromFile(key.substr(kZooKeeperPrefix.size()));
   return MatchesAnyKey(key, {"java.security.auth.login.config", "java.security.krb5.conf", "jute.maxbuffer",
                              "readonlymode.enabled", "znode.container."});
 }
 
+std::optional<std::string> BuiltInProperty(const std::string& name) {
+  if (name == "/" || name == "file.separator") return "/";
+  if (name == "java.io.tmpdir") return "/tmp";
+  if (std::error_code ignored; name == "user.dir") return std::filesystem::current_path(ignored);
+
+  const passwd* const user = name.starts_with("user.") ? ::getpwuid(::geteuid()) : nullptr;
+  if (user != nullptr && name == "user.name") return user->pw_name;
+  if (user != nullptr && name == "user.home") return user->pw_dir;
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::optional<std::string> FindSystemProperty(Properties& properties, const std::string& name) {
+  std::optional<std::string> value;
+  if (name.starts_with(kZooKeeperPrefix)) value = properties.Take(name.substr(kZooKeeperPrefix.size()));
+  if (value) return value;
+
+  const std::string flag = "-D" + name + "=";
+  for (const char* variable : kServerVariables) {
+    const char* const text = std::getenv(variable);
+    std::istringstream words(text == nullptr ? "" : text);
+    for (std::string word; words >> word;) {
+      if (word.starts_with(flag)) value = word.substr(flag.size());
+    }
+  }
+  return value ? value : BuiltInProperty(name);
+}
 
 void ReadJvmFlags(const char* variable, JvmFlags kind, Properties* properties) {
   const char* const text = std::getenv(variable);
@@ -48,9 +83,7 @@ void ReadJvmFlags(const char* variable, JvmFlags kind, Properties* properties) {
 }
 
 void ReadServerJvmFlags(JvmFlags kind, Properties* properties) {
-  // This is their order on the JVM's command line, where the last flag wins. Kafka's scripts read the second and third.
-  for (const char* variable : {"JAVA_TOOL_OPTIONS", "KAFKA_OPTS", "EXTRA_ARGS", "SERVER_JVMFLAGS", "JVMFLAGS"})
-    ReadJvmFlags(variable, kind, properties);
+  for (const char* variable : kServerVariables) ReadJvmFlags(variable, kind, properties);
 }
 
 }  // namespace quorate::server::zookeeper

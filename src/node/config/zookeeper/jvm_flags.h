@@ -15,4 +15,8 @@ void ReadServerJvmFlags(JvmFlags kind, Properties* properties);
 // Sets the properties of the given kind from one variable, whose name becomes their origin.
 void ReadJvmFlags(const char* variable, JvmFlags kind, Properties* properties);
 
+// Returns the system property that the server's JVM would have. Those with the prefix "zookeeper." are taken from
+// `properties`, where ZooKeeper also puts the keys of zoo.cfg.
+std::optional<std::string> FindSystemProperty(Properties& properties, const std::string& name);
+
 }  // namespace quorate::server::zookeeper

@@ -1,6 +1,8 @@
 #include "node/config/zookeeper/old_data.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <fstream>
 #include <set>
 #include <sstream>
 #include <system_error>
@@ -17,6 +19,12 @@ bool HasZooKeeperData(const std::filesystem::path& folder) {
     if (name.starts_with("log.") || (name.starts_with("snapshot.") && !name.starts_with("snapshot.0"))) return true;
   }
   return error == std::errc::permission_denied;
+}
+
+bool HasServedAsZooKeeper(const std::filesystem::path& data_dir, const std::filesystem::path& log_dir) {
+  std::int64_t epoch = 0;
+  std::ifstream(data_dir / kZooKeeperFolder / "currentEpoch") >> epoch;
+  return epoch > 0 || HasZooKeeperData(data_dir / kZooKeeperFolder) || HasZooKeeperData(log_dir / kZooKeeperFolder);
 }
 
 Status RefuseHiddenVolume(const std::string& data_dir, std::string_view image_volumes, std::string_view mounts) {

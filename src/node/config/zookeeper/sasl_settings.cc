@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/jaas.h"
+#include "node/config/zookeeper/jvm_flags.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -39,9 +40,8 @@ std::string ParseJaasPath(std::string_view text) {
 
 // As in ZooKeeper, only one mechanism is offered. Users are accepted under any login module class, because operators
 // often name Kafka's class there.
-Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
-  ASSIGN_OR_RETURN(const std::string text, ReadPlainTextFile(settings.file));
-  ASSIGN_OR_RETURN(std::vector<LoginModule> modules, ParseJaas(text, settings.file, settings.section));
+Result<SaslMechanism> OpenMechanism(Properties& properties, SaslSettings settings, bool required) {
+  ASSIGN_OR_RETURN(std::vector<LoginModule> modules, ReadJaasSection(properties, settings.section));
   const auto missing_error = [&](const std::string& what) {
     return Status::InvalidArgument(settings.file + " has no " + what);
   };
@@ -71,6 +71,13 @@ Result<SaslMechanism> OpenMechanism(SaslSettings settings, bool required) {
 
 }  // namespace
 
+Result<std::vector<LoginModule>> ReadJaasSection(Properties& properties, const std::string& section) {
+  const std::string file = ParseJaasPath(properties.Take(kJaasKey).value_or(""));
+  if (file.empty()) return std::vector<LoginModule>();
+  ASSIGN_OR_RETURN(const std::string text, ReadPlainTextFile(file));
+  return ParseJaas(text, file, section, std::bind_front(FindSystemProperty, std::ref(properties)));
+}
+
 SaslMechanism ReadSasl(Properties& properties, bool required) {
   SaslSettings settings;
   settings.file = ParseJaasPath(properties.Take(kJaasKey).value_or(""));
@@ -81,15 +88,17 @@ SaslMechanism ReadSasl(Properties& properties, bool required) {
   settings.kerberos.remove_realm = TakeEnabled(properties, "kerberos.removeRealmFromPrincipal");
   const bool lenient = TakeEnabled(properties, "allowSaslFailedClients") && !required;
   properties.Take("jaasLoginRenew");  // The server holds no ticket to renew.
-  if (properties.Take("security.auth_to_local").value_or("DEFAULT") != "DEFAULT") {
-    properties.Refuse("security.auth_to_local", "only the rule DEFAULT is supported: use full principal names in ACLs");
+  if (const std::optional<std::string> text = properties.Take("security.auth_to_local")) {
+    const Result<PrincipalRules> rules = PrincipalRules::Parse(*text);
+    if (!rules.ok()) properties.Refuse("security.auth_to_local", rules.status().message());
+    if (rules.ok()) settings.kerberos.rules = *rules;
   }
   if (settings.file.empty()) {
     if (required) properties.Refuse(kJaasKey, "SASL is required of clients, so set this to the JAAS file");
     return {};
   }
   const Result<SaslMechanism> mechanism =
-      OpenMechanism(std::move(settings), required || properties.Take("sasl.serverconfig"));
+      OpenMechanism(properties, std::move(settings), required || properties.Take("sasl.serverconfig"));
   if (!mechanism.ok()) {
     properties.Refuse(kJaasKey, mechanism.status().message());
     return {};

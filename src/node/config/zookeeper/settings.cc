@@ -76,6 +76,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   Settings settings;
   settings.listen = std::move(listen);
   properties.TakeBool("awaitImport", &settings.await_import);
+  settings.may_switch_in_place = properties.all().contains("dataDir") && !properties.all().contains("awaitImport");
   for (const char* key : {"dataDir", "dataLogDir"}) {
     const auto directory = properties.all().find(key);
     if (directory != properties.all().end() && !directory->second.text.empty())
@@ -87,6 +88,7 @@ Result<Settings> ReadSettings(std::vector<env::HostPort> listen, Properties prop
   ReadLimits(properties, &settings);
   ReadFeatures(properties, &settings.service);
   settings.auth = ReadAuthSettings(properties, &settings.service);
+  if (!settings.auth.quorum_warning.empty()) settings.warnings.push_back(settings.auth.quorum_warning);
   IgnoreUnusedKeys(properties, &settings.ensemble);
   for (const auto& [key, value] : properties.all()) {
     if (!value.consumed) properties.Refuse(key, "no such setting; docs/reference/zookeeper.md lists them");

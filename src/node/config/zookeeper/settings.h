@@ -19,6 +19,7 @@ struct Settings {
   std::vector<env::HostPort> listen;     // The plaintext addresses.
   bool await_import = false;             // See server/zookeeper/deferred_binder.h.
   std::vector<std::string> directories;  // The dataDir and dataLogDir of a zoo.cfg.
+  bool may_switch_in_place = false;      // There is a dataDir, and awaitImport does not decide about its data.
 
   frontend::zookeeper::Options service;
   AuthSettings auth;

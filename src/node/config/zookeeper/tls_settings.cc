@@ -96,17 +96,19 @@ void ReadClientTls(Properties& properties, AuthSettings* auth) {
 }
 
 void ReadQuorumTls(Properties& properties, AuthSettings* auth) {
-  if (TakeEnabled(properties, "portUnification")) {
-    properties.Refuse("portUnification",
-                      "either all members use TLS with each other or none does: remove this setting");
-  }
+  auth->quorum_port_unification = TakeEnabled(properties, "portUnification");
   properties.Take("sslQuorumReloadCertFiles");  // Certificates are always reloaded.
   const bool enabled = TakeEnabled(properties, "sslQuorum");
   auth->verify_member_hosts = enabled;
   properties.TakeBool("ssl.quorum.hostnameVerification", &auth->verify_member_hosts);
   TlsOptions tls = ReadTlsOptions(properties, "ssl.quorum.");
   tls.hosts = TlsOptions::Hosts::kNobody;
-  if (enabled && OpenStores(properties, "sslQuorum", "ssl.quorum.", tls, true) != nullptr)
+  tls.accepts_plaintext = auth->quorum_port_unification;
+  tls.dials_plaintext = !enabled;
+
+  // Like ZooKeeper, a server that has no key store can still use plaintext on a unified port.
+  if (!enabled && !(tls.accepts_plaintext && tls.enabled())) return;
+  if (OpenStores(properties, enabled ? "sslQuorum" : "portUnification", "ssl.quorum.", tls, true) != nullptr)
     auth->quorum_tls = std::move(tls);
 }
 
@@ -120,7 +122,7 @@ void ReadTls(Properties& properties, AuthSettings* auth) {
 Status SetQuorumTls(const AuthSettings& auth, env::TlsOptions* peers) {
   if (auth.quorum_tls) {
     if (peers->enabled())
-      return Status::InvalidArgument("sslQuorum: set either this or the --peer-* TLS flags, not both");
+      return Status::InvalidArgument("sslQuorum or quorum.auth: set either these or the --peer-* TLS flags, not both");
     const TlsOptions flags = std::exchange(*peers, *auth.quorum_tls);
     peers->only_tls13 |= flags.only_tls13;
     if (peers->ciphers.empty()) peers->ciphers = flags.ciphers;

@@ -129,8 +129,8 @@ DnsTcpServer::~DnsTcpServer() {
   while (!connections_.empty()) connections_.front()->Close();
 }
 
-Result<std::uint16_t> DnsTcpServer::Listen(const env::HostPort& address) {
-  Result<std::uint16_t> port = acceptor_->Bind(address.host, address.port);
+Result<std::uint16_t> DnsTcpServer::Listen(const env::HostPort& address, std::vector<env::HostPort>* bound) {
+  Result<std::uint16_t> port = acceptor_->Bind(address.host, address.port, bound);
   if (port.ok()) acceptor_->Accept();
   return port;
 }

@@ -12,6 +12,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <vector>
 
 #include "base/result.h"
 #include "env/pacer.h"
@@ -39,7 +40,8 @@ class DnsTcpServer {
   DnsTcpServer& operator=(const DnsTcpServer&) = delete;
   ~DnsTcpServer();
 
-  Result<std::uint16_t> Listen(const env::HostPort& address);  // Call at most once. Returns the bound port.
+  // Call at most once. Returns the bound port. `bound` is as for env::ListenOnTcp.
+  Result<std::uint16_t> Listen(const env::HostPort& address, std::vector<env::HostPort>* bound = nullptr);
   void Serve(std::unique_ptr<net::Stream> stream, const net::IpAddress& from);
 
  private:

@@ -11,22 +11,18 @@
 #include <cstring>
 
 #include "base/time_units.h"
+#include "env/posix/listen_sockets.h"
 
 namespace quorate::server::consul {
 
-class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
+class DnsUdpServer::Socket : public std::enable_shared_from_this<Socket> {
  public:
-  Impl(net::Reactor& reactor, frontend::dns::Responder* responder, QueryHandler handler)
-      : responder_(responder), handler_(std::move(handler)), socket_(reactor.context()) {}
+  Socket(boost::asio::ip::udp::socket socket, frontend::dns::Responder* responder, QueryHandler handler)
+      : responder_(responder), handler_(std::move(handler)), socket_(std::move(socket)) {}
 
-  Status Listen(const env::HostPort& address) {
+  void Start() {
     boost::system::error_code error;
-    const auto found = Udp::resolver(socket_.get_executor())
-                           .resolve(address.host, std::to_string(address.port), Udp::resolver::passive, error);
-    const Udp::endpoint endpoint = error ? Udp::endpoint() : found.begin()->endpoint();
-    if (!error) socket_.open(endpoint.protocol(), error);
-    if (!error) socket_.bind(endpoint, error);
-    if (error) return Status::Unavailable("cannot listen on " + address.ToString() + " (UDP): " + error.message());
+    const Udp::endpoint endpoint = socket_.local_endpoint(error);
     socket_.set_option(Udp::socket::receive_buffer_size(kSocketBufferBytes), error);  // Best effort.
     socket_.set_option(Udp::socket::send_buffer_size(kSocketBufferBytes), error);
     const bool v4 = endpoint.address().is_v4();
@@ -34,7 +30,6 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     ::setsockopt(socket_.native_handle(), v4 ? IPPROTO_IP : IPPROTO_IPV6, v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
                  &want_pktinfo, sizeof want_pktinfo);
     WaitForQueries();
-    return Status::Ok();
   }
 
  private:
@@ -130,7 +125,7 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
     }
   }
 
-  frontend::dns::Responder* const responder_;  // Exactly one of responder_ and handler_ is set.
+  frontend::dns::Responder* const responder_;
   const QueryHandler handler_;
   const std::shared_ptr<const bool> pending_reply_token_ = std::make_shared<const bool>(true);
   Udp::socket socket_;
@@ -141,15 +136,22 @@ class DnsUdpServer::Impl : public std::enable_shared_from_this<Impl> {
 };
 
 DnsUdpServer::DnsUdpServer(net::Reactor& reactor, frontend::dns::Responder& responder)
-    : impl_(std::make_shared<Impl>(reactor, &responder, nullptr)) {}
+    : reactor_(reactor), responder_(&responder) {}
 
 DnsUdpServer::DnsUdpServer(net::Reactor& reactor, QueryHandler handler)
-    : impl_(std::make_shared<Impl>(reactor, nullptr, std::move(handler))) {}
+    : reactor_(reactor), handler_(std::move(handler)) {}
 
 DnsUdpServer::~DnsUdpServer() = default;
 
-Status DnsUdpServer::Listen(const env::HostPort& address) {
-  return impl_->Listen(address);
+Status DnsUdpServer::Listen(const env::ListenHost& host, std::uint16_t port, std::vector<env::HostPort>* bound) {
+  auto opened = env::BindUdp(reactor_.context(), host, port, bound);
+  if (!opened.ok()) {
+    return Status::Unavailable("cannot listen on " + env::HostPort{host.name, port}.ToString() +
+                               " (UDP): " + opened.status().message());
+  }
+  for (boost::asio::ip::udp::socket& socket : *opened)
+    sockets_.emplace_back(std::make_shared<Socket>(std::move(socket), responder_, handler_))->Start();
+  return Status::Ok();
 }
 
 }  // namespace quorate::server::consul

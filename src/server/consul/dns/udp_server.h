@@ -1,5 +1,5 @@
-// DnsUdpServer serves DNS over UDP on one address. It receives and sends datagrams in batches, to save system calls. It
-// runs on the reactor's thread.
+// DnsUdpServer serves DNS over UDP on the addresses of one host. It receives and sends datagrams in batches, to save
+// system calls. It runs on the reactor's thread.
 //
 // Invariants:
 // 1. An answer is sent from the address that the query was sent to, even on a host with several addresses.
@@ -10,6 +10,7 @@
 
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "base/result.h"
 #include "env/posix/host_port.h"
@@ -30,11 +31,16 @@ class DnsUdpServer {
   DnsUdpServer& operator=(const DnsUdpServer&) = delete;
   ~DnsUdpServer();
 
-  Status Listen(const env::HostPort& address);  // Call at most once.
+  // `bound` is as for env::ListenOnTcp.
+  Status Listen(const env::ListenHost& host, std::uint16_t port, std::vector<env::HostPort>* bound = nullptr);
 
  private:
-  class Impl;
-  std::shared_ptr<Impl> impl_;
+  class Socket;
+
+  net::Reactor& reactor_;
+  frontend::dns::Responder* const responder_ = nullptr;  // Exactly one of responder_ and handler_ is set.
+  const QueryHandler handler_;
+  std::vector<std::shared_ptr<Socket>> sockets_;
 };
 
 }  // namespace quorate::server::consul
