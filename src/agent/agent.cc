@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "agent/address_exchange.h"
+#include "agent/consul_files.h"
 #include "agent/dns_forwarder.h"
 #include "agent/local_node.h"
 #include "agent/node_heartbeat.h"
@@ -33,7 +34,7 @@ struct AgentConfig {
   std::vector<net::IpNetwork> networks;
   AgentTokens tokens;
   AgentFiles files;
-  std::vector<AgentDefinition> inherited_checks;
+  bool follows_consul = false;  // Consul was the last program to run on this host.
 };
 
 Result<AgentFiles> LoadAgentFiles(const AgentArguments& arguments) {
@@ -58,12 +59,15 @@ Result<AgentConfig> LoadAgentConfig(const AgentArguments& arguments) {
   const auto networks = net::ParseNetworks(arguments.check_networks);
   const auto tokens = AgentTokens::Load(arguments);
   const auto files = LoadAgentFiles(arguments);
-  const auto inherited =
-      arguments.from_dir.empty() ? std::vector<AgentDefinition>() : ReadConsulAgentChecks(arguments.from_dir);
-  for (const Status& status : {inherited.status(), node.status(), networks.status(), tokens.status(), files.status()}) {
+  for (const Status& status : {node.status(), networks.status(), tokens.status(), files.status()}) {
     RETURN_IF_ERROR(status);
   }
-  return AgentConfig{*node, *networks, *tokens, *files, *inherited};
+  return AgentConfig{*node, *networks, *tokens, *files};
+}
+
+// Returns true if the agent cannot go on, whatever happens later.
+bool IsFatal(const Status& status) {
+  return status.code() == StatusCode::kAlreadyExists || status.code() == StatusCode::kUnimplemented;
 }
 
 // Each client connection may need a second descriptor for a server. The last third is for checks and heartbeats.
@@ -92,12 +96,12 @@ class Agent {
         heartbeat_(
             executor, link_, state,
             {config_.node, arguments.servers.connection, static_cast<std::uint64_t>(arguments.ttl_seconds * kSecond),
-             [this] { anti_entropy_.RequestComparison(); }, arguments.ignored_settings}),
+             [this] { anti_entropy_.RequestComparison(); }, arguments.ignored_settings, !arguments.from_dir.empty()}),
         checks_(reactor_, executor, config_.networks, link_, state, [this] { anti_entropy_.RequestComparison(); }),
         registry_(state, checks_),
         anti_entropy_(link_, state, checks_, registry_,
                       {config_.node.name, static_cast<std::uint64_t>(arguments.sync_seconds * kSecond),
-                       config_.inherited_checks, [this](const coord::consul::Node& node) { return VerifyNode(node); }}),
+                       config_.follows_consul, [this](const coord::consul::Node& node) { return VerifyNode(node); }}),
         proxy_({link_, state, checks_, registry_, anti_entropy_, rights_, config_.node.name, config_.tokens,
                 [this](Proxy::ResponseCallback done) { pending_reloads_.push_back(std::move(done)); },
                 [this](const EntryToken& token) { return Leave(token); },
@@ -120,7 +124,7 @@ class Agent {
       service_manager->NotifyReady();
       service_manager->StartWatchdog(executor_);
     }
-    while (status.code() != StatusCode::kAlreadyExists && !IsStopping()) {
+    while (!IsFatal(status) && !IsStopping() && !ShouldYield()) {
       executor_.RunUntil([this] { return IsStopping() || link_.has_queued() || !pending_reloads_.empty(); },
                          kAgentTickNs);
       link_.RunQueued();
@@ -128,8 +132,9 @@ class Agent {
       dns_.RefreshCache();
       if (!IsStopping()) status = pending_reloads_.empty() ? Reconcile() : Reload();
     }
-    if (status.code() == StatusCode::kAlreadyExists) return status;
-    if (service_manager != nullptr) service_manager->NotifyStopping();
+    if (IsFatal(status)) return status;
+    if (service_manager != nullptr && IsStopping()) service_manager->NotifyStopping();
+    stop_requested_ = true;
     listener_.Drain([this] { drained_ = true; });
     link_.RunQueued();
     if (leave_requested_) LeaveAfterSignal();
@@ -140,7 +145,10 @@ class Agent {
 
  private:
   Status Start() {
-    if (state_.is_new() && (arguments_.adopts_entries || !arguments_.from_dir.empty())) state_.header.adopting = true;
+    // Consul's files and its configuration together have all entries of the node.
+    const bool has_configuration = arguments_.files || !arguments_.definitions.empty();
+    if (config_.follows_consul) state_.header.adopting = !has_configuration;
+    if (!config_.follows_consul && state_.is_new() && arguments_.adopts_entries) state_.header.adopting = true;
     if (arguments_.embedding) state_.header.address = config_.node.address;
     if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;
     RETURN_IF_ERROR(servers_.Open(arguments_.servers, config_.node.name));
@@ -209,6 +217,8 @@ class Agent {
 
   bool IsStopping() const { return stop_requested_ || (arguments_.embedding && arguments_.embedding->stopping()); }
 
+  bool ShouldYield() const { return link_.offline() && arguments_.should_yield && arguments_.should_yield(); }
+
   bool VerifyNode(const coord::consul::Node& in_catalog) {
     return arguments_.embedding ? !in_catalog.name.empty() : heartbeat_.Verify(in_catalog);
   }
@@ -220,6 +230,7 @@ class Agent {
       const Status joined = heartbeat_.Join();
       next_join_ns_ = net::Reactor::NowNs() + kSecond;
       if (joined.code() == StatusCode::kUnavailable) link_.SetOffline();
+      if (IsFatal(joined)) return joined;
       if (!joined.ok()) return LogOnce({joined.code(), "the node cannot be registered: " + joined.message()});
       anti_entropy_.OnJoined();
       last_logged_error_.clear();
@@ -238,7 +249,6 @@ class Agent {
   // Returns the notices for the operator. If it fails, nothing has changed.
   Result<std::vector<std::string>> ReplaceConfig() {
     AgentArguments arguments = arguments_;
-    arguments.from_dir.clear();
     ASSIGN_OR_RETURN(PreparedReload reload,
                      arguments_.prepare_reload ? arguments_.prepare_reload(&arguments) : PreparedReload());
     ASSIGN_OR_RETURN(AgentConfig config, LoadAgentConfig(arguments));
@@ -351,13 +361,27 @@ class Agent {
   net::Listener listener_;
 };
 
+ConsulFiles::Options OptionsForConsulFiles(const AgentArguments& arguments, const AgentConfig& config) {
+  ConsulFiles::Options options{arguments.from_dir, config.node.name, config.follows_consul, {}};
+  for (const AgentDefinition& definition : config.files.definitions) {
+    if (definition.kind == "service") options.configured_services.insert(EntryKey::OfService(definition.id));
+  }
+  return options;
+}
+
 Status ServeAsAgent(const AgentArguments& arguments) {
   // ServiceManager changes the environment, which is unsafe while a member's threads run.
   const auto service_manager = arguments.embedding ? nullptr : std::make_unique<server::ServiceManager>();
   ASSIGN_OR_RETURN(AgentConfig config, LoadAgentConfig(arguments));
   env::AsioExecutor executor;
+  std::unique_ptr<ConsulFiles> consul_files;
+  if (!arguments.from_dir.empty()) {
+    if (!arguments.files) RETURN_IF_ERROR(RequireConsulDirectory(arguments.from_dir));
+    config.follows_consul = ConsulRanLast(arguments.from_dir, arguments.data_dir);
+    consul_files = std::make_unique<ConsulFiles>(OptionsForConsulFiles(arguments, config), executor);
+  }
   AgentState state;
-  RETURN_IF_ERROR(state.Open(arguments.data_dir, executor));
+  RETURN_IF_ERROR(state.Open(arguments.data_dir, executor, consul_files.get()));
   return Agent(arguments, std::move(config), executor, state).Run(service_manager.get());
 }
 

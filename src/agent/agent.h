@@ -35,7 +35,8 @@ struct AgentArguments {
   std::string listen = "127.0.0.1:8500";
   std::string node, advertise;  // Detected automatically if empty.
   std::vector<std::string> node_meta, definitions;
-  std::string data_dir, from_dir, default_token_file;
+  std::string data_dir, default_token_file;
+  std::string from_dir;  // The data directory of the host's Consul agent (consul_files.h).
   std::string check_networks = "0.0.0.0/0,::/0,127.0.0.0/8,::1,0.0.0.0";
   double ttl_seconds = 10;
   double sync_seconds = 30;  // How often the agent compares its services and checks with the catalog.
@@ -70,6 +71,8 @@ struct AgentArguments {
 
   // If set, it may return the JSON for a GET of `path` while no server answers.
   std::function<std::optional<std::string>(const std::string& path, bool may_read_agent)> describe_alone;
+  // If set, it is polled while no server answers. Once it returns true, the agent exits, and the process goes on.
+  std::function<bool()> should_yield;
   std::optional<AgentFiles> files;  // If set, replaces `definitions`.
   // If set, each reload calls it to update a copy of these arguments.
   std::function<Result<PreparedReload>(AgentArguments*)> prepare_reload;

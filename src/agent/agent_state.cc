@@ -70,7 +70,7 @@ Status LoadFormat1(frontend::consul::Input& input, AgentState* state) {
 
 }  // namespace
 
-Status AgentState::Open(const std::string& directory, env::Executor& executor) {
+Status AgentState::Open(const std::string& directory, env::Executor& executor, StateMirror* mirror) {
   ASSIGN_OR_RETURN(disk_, env::PosixDisk::Open(directory, executor));
   RETURN_IF_ERROR(disk_->Lock("agent.lock"));
   is_new_ = !disk_->Exists(kStateFile);
@@ -83,7 +83,13 @@ Status AgentState::Open(const std::string& directory, env::Executor& executor) {
   RETURN_IF_ERROR(journal.status());
   journal_ = *std::move(journal);
   OpenReports();
-  if (has_journal_) return CompactJournal();
+  mirror_ = mirror;
+  if (mirror_ == nullptr) header.mirrored = false;
+  if (mirror_ != nullptr) RETURN_IF_ERROR(mirror_->Load(*this));
+  if (has_journal_) {
+    RETURN_IF_ERROR(SaveUnlessDiskIsFull());
+    return unsaved_.empty() && header == saved_header_ ? CompactJournal() : Status::Ok();
+  }
   RETURN_IF_ERROR(journal_->Truncate(0));  // Its contents belong to a snapshot that was deleted.
   RETURN_IF_ERROR(journal_->Sync());
   return WriteSnapshot();
@@ -124,8 +130,8 @@ Status AgentState::LoadObject(std::string_view text) {
   if (format == 1) return LoadFormat1(input, this);
   if (format > kStateFormat) return Status::DataLoss("format " + std::to_string(format) + " needs a newer version");
   has_journal_ = true;
-  header = {input["node"].Text(), input["NodeID"].Text(), input["address"].Text(), input["adopting"].Bool(),
-            input["ACLsDisabled"].Bool()};
+  header = {input["node"].Text(),         input["NodeID"].Text(),   input["address"].Text(), input["adopting"].Bool(),
+            input["ACLsDisabled"].Bool(), input["outdated"].Bool(), input["mirrored"].Bool()};
   for (const frontend::consul::Value& stored : input["entries"].Items()) {
     const EntryKey key{stored["kind"].Text() == "check", stored["id"].Base64()};
     Erase(key);
@@ -161,6 +167,8 @@ std::string AgentState::Encode(const std::set<EntryKey>& keys) const {
   JsonObject object;
   object.Add("format", kStateFormat).Add("node", header.node).Add("node_id", header.node_id);
   object.Add("address", header.address).Add("adopting", header.adopting).Add("acls_disabled", header.acls_disabled);
+  if (header.outdated) object.Add("outdated", true);
+  if (header.mirrored) object.Add("mirrored", true);
   std::string fields = object.Add("entries", items).Line();
   fields.pop_back();  // The suffix closes the object.
   return fields + ChecksumSuffix(fields);
@@ -186,6 +194,9 @@ void AgentState::OpenReports() {
 
 void AgentState::SaveReports() {
   if (unsaved_reports_.empty() || reports_ == nullptr) return;
+  if (header.mirrored) {
+    for (const EntryKey& key : unsaved_reports_) mirror_->SaveReport(key, FindLive(key));
+  }
   if (reports_bytes_ > 4 * std::max(snapshot_bytes_, kJournalBytesMin) && reports_->Truncate(0).ok()) {
     reports_bytes_ = 0;
     for (const auto& [key, entry] : entries_) {
@@ -204,6 +215,7 @@ void AgentState::SaveReports() {
 Status AgentState::Save() {
   SaveReports();
   if (unsaved_.empty() && header == saved_header_) return Status::Ok();
+  if (header.mirrored) RETURN_IF_ERROR(mirror_->Save(*this, unsaved_));
   const std::string line = Encode(unsaved_);
   RETURN_IF_ERROR(journal_->Truncate(journal_bytes_));  // Drops what a failed attempt has left.
   RETURN_IF_ERROR(journal_->Write(journal_bytes_, line));

@@ -56,17 +56,30 @@ struct LocalEntry {
   std::optional<TtlReport> report = {};
 };
 
+class AgentState;
+
+// A second place for the entries, which another program may have changed while the agent did not run.
+class StateMirror {
+ public:
+  virtual ~StateMirror() = default;
+  virtual Status Load(AgentState& state) = 0;  // Makes the two agree, and sets Header::mirrored.
+  virtual Status Save(const AgentState& state, const std::set<EntryKey>& keys) = 0;  // Blocks until it is durable.
+  virtual void SaveReport(const EntryKey& key, const LocalEntry* entry) = 0;         // `entry` may be null.
+};
+
 class AgentState {
  public:
   struct Header {
     std::string node, node_id, address;  // As last registered.
     bool adopting = false;               // The node's entries in the catalog have yet to become local entries.
     bool acls_disabled = false;          // As last reported by a server.
+    bool outdated = false;               // While adopting, the catalog also wins where the entries differ.
+    bool mirrored = false;               // The mirror has received every change.
     friend bool operator==(const Header&, const Header&) = default;
   };
 
-  // Loads the state, and locks the directory against other agents. Call it once.
-  Status Open(const std::string& directory, env::Executor& executor);
+  // Loads the state, and locks the directory against other agents. Call it once. `mirror` may be null.
+  Status Open(const std::string& directory, env::Executor& executor, StateMirror* mirror = nullptr);
   // Blocks until all changes are durable. The amortized cost is proportional to the size of the changes.
   Status Save();
   // Like Save, but if the disk is full, leaves the changes to a later Save. Use it only for changes that the next start
@@ -95,6 +108,7 @@ class AgentState {
   Status CompactJournal();  // REQUIRES: the snapshot and the journal hold all changes.
 
   std::unique_ptr<env::Disk> disk_;
+  StateMirror* mirror_ = nullptr;
   std::unique_ptr<env::File> journal_, reports_;
   std::uint64_t journal_bytes_ = 0, snapshot_bytes_ = 0, reports_bytes_ = 0;
   bool is_new_ = false;

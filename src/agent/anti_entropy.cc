@@ -43,10 +43,7 @@ bool LacksRunner(const Check& check) {
 }  // namespace
 
 AntiEntropy::AntiEntropy(ServerLink& link, AgentState& state, LocalChecks& checks, Registry& registry, Options options)
-    : link_(link), state_(state), checks_(checks), registry_(registry), options_(std::move(options)) {
-  for (const AgentDefinition& definition : options_.inherited_checks)
-    inherited_checks_.emplace(EntryKey::OfCheck(definition.id), definition);
-}
+    : link_(link), state_(state), checks_(checks), registry_(registry), options_(std::move(options)) {}
 
 void AntiEntropy::OnJoined() {
   sent_all_ = false;
@@ -125,7 +122,7 @@ Status AntiEntropy::Compare() {
 
 void AntiEntropy::CompareWith(const CatalogEntries& catalog) {
   if (state_.header.adopting) Adopt(catalog);
-  InheritDefinitions();
+  if (!std::exchange(has_compared_, true) && options_.inherits_results) InheritResults(catalog);
   std::set<EntryKey> keys;
   for (const auto& entry : catalog) keys.insert(entry.first);
   for (const auto& entry : state_.entries()) keys.insert(entry.first);
@@ -133,7 +130,19 @@ void AntiEntropy::CompareWith(const CatalogEntries& catalog) {
   for (const EntryKey& key : keys) CompareEntry(key, catalog.contains(key) ? &catalog.at(key) : nullptr);
 }
 
+void AntiEntropy::DropOutdated(const CatalogEntries& catalog) {
+  std::vector<EntryKey> outdated;
+  for (const auto& [key, entry] : state_.entries()) {
+    if (entry.from_file || registry_.pending().contains(key)) continue;
+    const auto in_catalog = catalog.find(key);
+    if (in_catalog == catalog.end() || (!key.is_check && !IsSameService(entry.service, in_catalog->second.service)))
+      outdated.push_back(key);
+  }
+  for (const EntryKey& key : outdated) registry_.Remove(key, std::nullopt, Sync::kInCatalog);
+}
+
 void AntiEntropy::Adopt(const CatalogEntries& catalog) {
+  if (std::exchange(state_.header.outdated, false)) DropOutdated(catalog);
   for (const auto& [key, in_catalog] : catalog) {
     if (state_.Find(key) != nullptr) continue;
     LocalEntry entry = in_catalog;
@@ -158,26 +167,18 @@ void AntiEntropy::AdoptCheck(const EntryKey& key, LocalEntry entry) {
   const LocalEntry* service = state_.Find(EntryKey::OfService(check.service_id));
   if (service != nullptr && service->removed) return;
   if (service != nullptr) entry.token = service->token;
-  entry.foreign = check.type != kMaintenanceType && (!NeedsNoProbe(check) || inherited_checks_.contains(key));
+  entry.foreign = check.type != kMaintenanceType && !NeedsNoProbe(check);
   entry.check.service_tags = {};
   registry_.Put(key, std::move(entry), Sync::kInCatalog);
-  if (!LacksRunner(check) || inherited_checks_.contains(key)) return;
+  if (!LacksRunner(check)) return;
   LogWarn("check " + Printable(check.id) + ": " + frontend::consul::kNoDefinitionOutput);
   checks_.SetResult(key, {coord::consul::kCritical, frontend::consul::kNoDefinitionOutput}, /*accepted=*/false);
 }
 
-void AntiEntropy::InheritDefinitions() {
-  for (const auto& [key, definition] : std::exchange(inherited_checks_, {})) {
-    const LocalEntry* entry = state_.FindLive(key);
-    if (entry == nullptr || !entry->foreign) continue;
-    const EntryToken token = definition.token.empty() ? std::nullopt : EntryToken(definition.token);
-    const EntryKey service_key = EntryKey::OfService(entry->check.service_id);
-    if (const LocalEntry* service = state_.FindLive(service_key); service != nullptr && !service->token) {
-      LocalEntry with_token = *service;
-      with_token.token = token;
-      registry_.Put(service_key, std::move(with_token), Sync::kInCatalog);
-    }
-    registry_.Put(key, {.check = definition.checks.front(), .token = token}, Sync::kPending);
+// Otherwise the checks would be critical until their first result, which would end their sessions.
+void AntiEntropy::InheritResults(const CatalogEntries& catalog) {
+  for (const auto& [key, in_catalog] : catalog) {
+    if (key.is_check && state_.FindLive(key) != nullptr) checks_.Reconcile(key, in_catalog.check);
   }
 }
 

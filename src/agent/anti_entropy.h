@@ -30,7 +30,7 @@ class AntiEntropy {
   struct Options {
     std::string node;
     std::uint64_t interval_ns = 0;
-    std::vector<AgentDefinition> inherited_checks;  // Definitions for checks that were adopted without one.
+    bool inherits_results = false;  // At the first comparison, a check without a result takes the catalog's.
     // Called with the catalog's record of the node, which is empty if there is none. False ends the comparison.
     std::function<bool(const coord::consul::Node&)> verify_node;
   };
@@ -52,7 +52,8 @@ class AntiEntropy {
   Status Compare();
   void Adopt(const CatalogEntries& catalog);
   void AdoptCheck(const EntryKey& key, LocalEntry entry);
-  void InheritDefinitions();
+  void DropOutdated(const CatalogEntries& catalog);
+  void InheritResults(const CatalogEntries& catalog);
   void CompareEntry(const EntryKey& key, const LocalEntry* in_catalog);
   Status Send(const EntryKey& key);
   Status SendRemoval(const EntryKey& key);
@@ -63,7 +64,7 @@ class AntiEntropy {
   LocalChecks& checks_;
   Registry& registry_;
   const Options options_;
-  std::map<EntryKey, AgentDefinition> inherited_checks_;  // Empty after the first comparison.
+  bool has_compared_ = false;
   std::uint64_t comparison_due_ns_ = 0, next_comparison_allowed_ns_ = 0;
   bool sent_all_ = false;                     // All entries were sent to servers that refuse a comparison.
   std::map<EntryKey, std::string> rejected_;  // The last error of each rejected entry.

@@ -116,6 +116,16 @@ TEST_F(AntiEntropyTest, CatalogIsAdoptedOnlyOnce) {
   EXPECT_EQ(state_.Find(alive_), nullptr);
 }
 
+TEST_F(AntiEntropyTest, OutdatedEntriesGiveWayToAnImportedCatalog) {
+  const EntryKey live = EntryKey::OfService("live");
+  Own(Web());
+  state_.header.adopting = state_.header.outdated = true;
+  catalog_[live].service = {.id = "live", .name = "web"};
+  EXPECT_THAT(PendingAfterComparison(), IsEmpty());
+  EXPECT_EQ(state_.Find(web_), nullptr);
+  EXPECT_NE(state_.FindLive(live), nullptr);
+}
+
 TEST_F(AntiEntropyTest, AdoptedCheckWithoutADefinitionTurnsCritical) {
   state_.header.adopting = true;
   catalog_[web_].service = Web();

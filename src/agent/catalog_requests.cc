@@ -25,19 +25,22 @@ void WriteCheckToRegister(frontend::consul::Output& out, const coord::consul::Ch
 
 }  // namespace
 
+void WriteServiceWithoutName(frontend::consul::Output& out, const coord::consul::Service& service) {
+  out.Text("ID", service.id).Tags("Tags", service.tags);
+  out.Text("Address", service.address).Signed("Port", service.port).Map("Meta", service.meta);
+  out.Bool("EnableTagOverride", service.tag_override);
+  out.Object("Weights").Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
+  out.Object("TaggedAddresses");
+  for (const coord::consul::TaggedAddress& tagged : service.tagged_addresses)
+    out.Key(tagged.tag).Object().Text("Address", tagged.address).Signed("Port", tagged.port).End();
+  out.End();
+}
+
 CatalogRequest MakeServiceRegistration(const coord::consul::Service& service,
                                        const std::vector<coord::consul::Check>& checks) {
   frontend::consul::Output out;
-  out.Object().Text("ID", service.id).Text("Name", service.name).Tags("Tags", service.tags);
-  out.Text("Address", service.address).Signed("Port", service.port).Map("Meta", service.meta);
-  out.Bool("EnableTagOverride", service.tag_override).Object("Weights");
-  out.Signed("Passing", service.weight_passing)
-      .Signed("Warning", service.weight_warning)
-      .End()
-      .Object("TaggedAddresses");
-  for (const coord::consul::TaggedAddress& tagged : service.tagged_addresses)
-    out.Key(tagged.tag).Object().Text("Address", tagged.address).Signed("Port", tagged.port).End();
-  out.End().Array("Checks");
+  WriteServiceWithoutName(out.Object().Text("Name", service.name), service);
+  out.Array("Checks");
   for (const coord::consul::Check& check : checks) WriteCheckToRegister(out, check);
   return {"agent/service/register?local-scripts", out.Take()};
 }

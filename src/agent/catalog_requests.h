@@ -8,12 +8,15 @@
 #include <vector>
 
 #include "coord/consul/records.h"
+#include "frontend/consul/output.h"
 
 namespace quorate::cli::consul {
 
 struct CatalogRequest {
   std::string path, body;  // The path is relative to /v1/.
 };
+
+void WriteServiceWithoutName(frontend::consul::Output& out, const coord::consul::Service& service);
 
 CatalogRequest MakeServiceRegistration(const coord::consul::Service& service,
                                        const std::vector<coord::consul::Check>& checks);

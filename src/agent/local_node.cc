@@ -9,7 +9,6 @@
 #include "base/log.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
-#include "env/posix/text_file.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/text_util.h"
 #include "node/directory/sealed_file.h"
@@ -41,10 +40,7 @@ void AddPairIfMissing(coord::consul::Pair pair, coord::consul::Pairs* pairs) {
 }
 
 Result<std::string> ConfiguredNodeId(const AgentArguments& arguments) {
-  Result<std::string> id = arguments.node_id;
-  if (id->empty() && !arguments.from_dir.empty()) id = env::ReadTextFile(arguments.from_dir + "/node-id");
-  RETURN_IF_ERROR(id.status());
-  std::string uuid = coord::consul::Lower(Trim(*id));
+  std::string uuid = coord::consul::Lower(Trim(arguments.node_id));
   if (uuid.empty() || frontend::consul::IsUuid(uuid)) return uuid;
   return Status::InvalidArgument("the node id \"" + uuid + "\" is not a UUID");
 }

@@ -52,6 +52,18 @@ Result<std::string> NodeHeartbeat::Read(const std::string& path) {
   return std::move(reply->body);
 }
 
+// Consul would treat this agent's requests as those of its own host. Quorate knows the route, and rejects the method.
+Status NodeHeartbeat::RefuseConsulsServer() {
+  ServerRequest request = link_.servers().MakeGet("internal/agent/join");
+  request.timeout_ns = interval_ns_;
+  const Result<net::HttpReply> reply = link_.Call(std::move(request));
+  if (!HasHttpStatus(reply, 404)) return reply.status();
+  return {
+      StatusCode::kUnimplemented,
+      "a server is Consul's own, or older than Quorate 0.9.0. This agent needs Quorate's servers: keep Consul's agent "
+      "until they are switched (docs/guide/from-consul.md)"};
+}
+
 Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node) {
   ASSIGN_OR_RETURN(const std::string node_json, Read("catalog/node/"));
   frontend::consul::Input catalog(node_json);
@@ -76,6 +88,9 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node) {
   // ACLs may hide an imported node, which an agent with its id can still claim.
   const bool may_exist = !existing.name.empty() || !node->id.empty();
   if (stored.node_id.empty() && may_exist && !of_agent) stored.adopting = true;
+  // Consul has run on this host since the agent was last registered, and its catalog has been imported.
+  const bool was_imported_again = !serf.id.empty() && !of_agent && !stored.address.empty() && registered_.name.empty();
+  if (was_imported_again && !options_.has_consuls_files) stored.adopting = stored.outdated = true;
   env::OsRandom random;
   for (const std::string& id :
        {of_agent ? "" : existing.id, stored.node_id, existing.id, frontend::consul::NewUuid(random)}) {
@@ -89,6 +104,7 @@ Status NodeHeartbeat::ChooseIdentity(coord::consul::Node* node) {
 Status NodeHeartbeat::Join() {
   coord::consul::Node node = options_.node;
   RETURN_IF_ERROR(AddAddresses(options_.servers, &node));
+  RETURN_IF_ERROR(RefuseConsulsServer());
   RETURN_IF_ERROR(ChooseIdentity(&node));
   RETURN_IF_ERROR(Register(node));
   state_.header.address = node.address;
@@ -110,8 +126,7 @@ Status NodeHeartbeat::Register(const coord::consul::Node& node) {
   if (IsOutage(reply)) return StatusOfReply(reply);
   name_is_taken_ = HasHttpStatus(reply, 409);
   if (HasHttpStatus(reply, 404)) {
-    return Status::FailedPrecondition(
-        "the servers do not accept this agent: upgrade them to version 0.9.0 or newer, and run quorate upgrade finish");
+    return Status::FailedPrecondition("the servers do not accept this agent: run quorate upgrade finish");
   }
   if (name_is_taken_) return Status::Unavailable(Printable(reply->body));
   RETURN_IF_ERROR(StatusOfReply(reply));
@@ -160,7 +175,7 @@ void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
     }
   }
   if (status.code() == StatusCode::kUnavailable) link_.SetOffline();
-  joined_ = !HasHttpStatus(reply, 409);
+  joined_ = !HasHttpStatus(reply, 409) && !HasHttpStatus(reply, 404);
   if (joined_) ScheduleHeartbeat();
 }
 

@@ -30,6 +30,7 @@ class NodeHeartbeat {
     std::uint64_t ttl_ns = 0;
     std::function<void()> on_recovery;  // Called when a heartbeat succeeds after one has failed.
     std::vector<server::IgnoredSetting> ignored_settings = {};
+    bool has_consuls_files = false;  // The agent knows what programs have registered while Consul ran.
   };
 
   NodeHeartbeat(env::Executor& executor, ServerLink& link, AgentState& state, Options options);
@@ -37,7 +38,7 @@ class NodeHeartbeat {
   bool joined() const { return joined_; }                // Becomes false again if the servers no longer know the node.
   bool name_is_taken() const { return name_is_taken_; }  // By another live agent.
   // Registers the node and starts the heartbeats. Blocks until the servers respond. Returns ALREADY_EXISTS if a cluster
-  // member has the node's name, and UNAVAILABLE while another live agent has it.
+  // member has the node's name, UNAVAILABLE while another live agent has it, and UNIMPLEMENTED if a server is Consul's.
   Status Join();
   // Repairs the metadata of the catalog's record, which may block. If the record is not that of this agent's node,
   // stops the heartbeats and returns false.
@@ -51,6 +52,7 @@ class NodeHeartbeat {
 
  private:
   Result<std::string> Read(const std::string& path);
+  Status RefuseConsulsServer();
   Status ChooseIdentity(coord::consul::Node* node);
   Status Register(const coord::consul::Node& node);
   void SendHeartbeat();

@@ -79,7 +79,8 @@ void AddAgent(CLI::App& app, Action* action) {
   command->add_option("--check-networks", arguments->check_networks,
                       "networks that health checks may connect to (default: all except link-local and cloud "
                       "metadata addresses)");
-  command->add_option("--from-dir", arguments->from_dir, "data directory of a Consul agent whose checks to import");
+  command->add_option("--from-dir", arguments->from_dir,
+                      "data directory of the Consul agent of this host, whose registrations to share");
   command->add_option("--default-token-file", arguments->default_token_file,
                       "file with the ACL token for requests that have none");
   AddServersOptions(*command, "--", "the members", &arguments->servers);
@@ -114,6 +115,7 @@ void AddImport(CLI::App& parent, Action* action) {
                    "data directory of an old server whose checks to import; repeat for each server")
       ->allow_extra_args(false);
   command->add_flag("--once", arguments->once, "copy once and exit, without following changes");
+  command->add_flag("--finish", arguments->finish, "copy nothing, and declare the copy of an aborted import complete");
   command->add_flag("--replace", arguments->replace, "discard the destination's existing keys, sessions and catalog");
   command
       ->add_option("--grace", arguments->grace_seconds, "fail a host that has no new agent this long after the import")
@@ -132,7 +134,7 @@ void AddImport(CLI::App& parent, Action* action) {
       "  quorate import consul --from-snapshot backup.snap --to a:8500");
   command->callback([arguments, action] {
     *action = [arguments] {
-      if (arguments->from.connection.endpoints.empty() && arguments->snapshot.empty())
+      if (arguments->from.connection.endpoints.empty() && arguments->snapshot.empty() && !arguments->finish)
         return FailToRun("import consul", "name the old SERVERS, or a file with --from-snapshot");
       const Status space = RefuseSelectedSpace("--to");
       return space.ok() ? RunImport(*arguments) : FailToRun("import consul", space.message());

@@ -100,7 +100,6 @@ class ConsulStateWriter {
   }
 
   Status Add(const api::Service& service) {
-    if (service.id == api::kConsulService) return {};  // Consul registers its own servers.
     const bool is_valid = !service.id.empty() && !service.name.empty() && api::ValidateMeta(service.meta).empty();
     if (!nodes_.contains(api::Lower(service.node)) || !is_valid)
       return Reject("services", service.node + "/" + service.id);
@@ -111,6 +110,8 @@ class ConsulStateWriter {
 
   Status Add(const api::Check& check) {
     if (check.service_id == api::kConsulService) return {};
+    // Consul removes a node that has this check until its agent has joined, and then ends the node's sessions.
+    if (check.id == api::kSerfHealth && check.status != api::kCritical) return {};
     const std::string name = check.node + "/" + check.id;
     const bool has_service =
         check.service_id.empty() || services_.contains(api::NodeScopedKey(check.node, check.service_id));
@@ -209,7 +210,7 @@ class ConsulStateWriter {
     written.dropped = DescribeEach(dropped_);
     written.left_out = DescribeEach(left_out_);
     written.needs.emplace_back(
-        "Let all agents join Consul before the restore, or it removes their nodes and sessions.");
+        "Restore it before any agent can reach Consul's servers, or clients see an empty datacenter.");
     if (counts_["token"] != 0)
       written.needs.emplace_back("Enable ACLs in Consul with the same default policy, or anyone can read the data.");
     if (has_templated_policies_)

@@ -52,7 +52,9 @@ Status ProbePort(const client::Endpoint& endpoint, double timeout_seconds) {
   const auto dial = env::TcpDial::Start(
       executor.context(), executor, {endpoint.host, endpoint.port}, SecondsToNs(timeout_seconds),
       [&status](env::TcpDial::Outcome outcome, const boost::asio::ip::tcp::socket&, const std::string& error) {
-        status = outcome == env::TcpDial::Outcome::kConnected ? Status::Ok() : Status::Unavailable(error);
+        const bool is_refused = outcome == env::TcpDial::Outcome::kRefused;
+        const Status failure(is_refused ? StatusCode::kFailedPrecondition : StatusCode::kUnavailable, error);
+        status = outcome == env::TcpDial::Outcome::kConnected ? Status::Ok() : failure;
       });
   while (!status) executor.RunUntil([&status] { return status.has_value(); }, kSecond);
   return *status;

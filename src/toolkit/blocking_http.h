@@ -25,7 +25,7 @@ Result<net::HttpReply> SendHttp(const client::Endpoint& endpoint, net::HttpReque
 // Returns the body of the reply to a GET of `path`, or nullopt if SendHttp fails.
 std::optional<std::string> HttpGet(const client::Endpoint& endpoint, const std::string& path);
 
-// Checks whether a TCP port accepts connections. Sends nothing.
+// Checks whether a TCP port accepts connections. Sends nothing. Returns FAILED_PRECONDITION if the host refuses them.
 Status ProbePort(const client::Endpoint& endpoint, double timeout_seconds);
 
 }  // namespace quorate::cli

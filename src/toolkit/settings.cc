@@ -13,6 +13,7 @@
 #include "node/config/secrets.h"
 #include "node/config/zoo_cfg.h"
 #include "node/config/zookeeper/auth_settings.h"
+#include "node/config/zookeeper/old_data.h"
 #include "node/config/zookeeper/settings.h"
 #include "node/directory/foreign_data.h"
 #include "toolkit/json.h"
@@ -107,6 +108,12 @@ std::string DescribeZooCfg(const std::string& path, const server::zookeeper::Pro
   return out;
 }
 
+bool ConvertsZooKeeperData(const server::ServeConfig& config) {
+  const server::zookeeper::Settings* const settings = config.zookeeper.get();
+  return settings != nullptr && settings->ensemble.defines_members && settings->may_switch_in_place &&
+         server::zookeeper::HasServedAsZooKeeper(settings->directories.front(), settings->directories.back());
+}
+
 }  // namespace
 
 std::string EnvVariableName(std::string_view flag) {
@@ -174,6 +181,11 @@ Result<std::string> CheckAndDescribeMember(const server::ServeConfig& config) {
     return TomlComment("member " + config.name + DescribePorts(config)) +
            TomlComment("It converts etcd's data in " + config.data_dir +
                        " as soon as a majority of that cluster runs Quorate.");
+  }
+  if (!has_data && ConvertsZooKeeperData(config)) {
+    return TomlComment("member " + config.name + DescribePorts(config)) +
+           TomlComment("It converts ZooKeeper's data in " + config.zookeeper->directories.front() +
+                       " as soon as a majority of that ensemble runs Quorate.");
   }
   return TomlComment("member " + config.name + (has_data ? "" : DescribeInitialMembers(config)) +
                      DescribePorts(config)) +

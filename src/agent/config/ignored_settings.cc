@@ -17,7 +17,7 @@ struct IgnoredSettings {
 // zero or empty, and the second only if it is.
 constexpr std::string_view kImportantIfOn =
     "acl.enable_token_replication, acl.tokens.managed, auto_config.authorization.enabled, autopilot.min_quorum,"
-    "autopilot.redundancy, config_entries, connect.enabled, default_intention_policy, discovery_max_stale,"
+    "autopilot.redundancy, config_entries, default_intention_policy, discovery_max_stale,"
     "dns_config.cache_max_age, dns_config.max_stale, limits.http_max_conns_per_client,"
     "enable_acl_replication, enable_syslog, limits.request_limits.read_rate, limits.request_limits.write_rate,"
     "limits.rpc_rate, peering.enabled, primary_gateways, read_replica, retry_join_wan, snapshot_agent, start_join_wan,"

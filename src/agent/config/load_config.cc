@@ -161,6 +161,7 @@ Result<ConsulConfig> BuildConsulConfig(const GoArguments& arguments, MergedSetti
   ReadDnsSettings(settings, &config);
   ReadSecuritySettings(settings, purpose == LoadPurpose::kStart, &config);
   ReadHttpSettings(settings, &config.agent);
+  ServeBothFamilies(settings, &config);
   if (config.server) ReadServerSettings(settings, &config);
   ReadLogSettings(settings, &config);
   RETURN_IF_ERROR(settings.status());
@@ -186,6 +187,8 @@ Result<ConsulConfig> LoadConsulConfig(const GoArguments& arguments, LoadPurpose 
   }
   RETURN_IF_ERROR(settings.ValidateDurations());
   ASSIGN_OR_RETURN(ConsulConfig config, BuildConsulConfig(arguments, std::move(settings), purpose));
+  if (std::ranges::any_of(files.definitions, &AgentDefinition::had_sidecar))
+    server::AddUnlessAccepted({"sidecar_service", "there is no service mesh"}, &config.agent.ignored_settings);
   config.agent.files = std::move(files);
   config.warnings.insert(config.warnings.begin(), warnings.begin(), warnings.end());
   return config;

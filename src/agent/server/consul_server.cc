@@ -1,6 +1,7 @@
 #include "agent/server/consul_server.h"
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -21,6 +22,7 @@
 #include "coord/consul/store.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
+#include "frontend/consul/migration/import_checks.h"
 #include "lifecycle/lineage.h"
 #include "node/directory/data_archive.h"
 #include "node/directory/data_directory.h"
@@ -67,6 +69,12 @@ Result<server::ServeConfig> MakeMemberConfig(const ConsulConfig& config, const A
   return member;
 }
 
+// An import and a restore both raise the floor of the indexes.
+bool HasFinishedImport(const coord::consul::Store& store) {
+  return store.Find<coord::consul::TopicMark>("") != nullptr &&
+         store.Find<coord::consul::Note>(frontend::consul::migration::kUnfinishedImportNote) == nullptr;
+}
+
 class ConsulServer {
  public:
   struct Context {
@@ -95,11 +103,20 @@ class ConsulServer {
     discovery_thread_.join();
   }
 
-  Status Run() {
+  Status Run(const ServerCompanion& companion) {
     RETURN_IF_ERROR(ReadMembership());
     RETURN_IF_ERROR(lan_port_.ListenWithoutMember());
     EmbeddedAgent agent;
-    RETURN_IF_ERROR(agent.Start(MakeAgentArguments()));
+    std::jthread companion_thread;
+    if (companion) {
+      consul_locked_out_ = true;  // The directory is not Consul's.
+      companion_thread = std::jthread([this, &companion](const std::stop_token& stop) {
+        companion(stop, finder_, context_.security);
+        companion_exited_ = true;
+      });
+    } else {
+      RETURN_IF_ERROR(agent.Start(MakeAgentArguments()));
+    }
     // Like Consul, the server is ready before it has a leader, so that servers can be started one after another.
     service_manager_.NotifyReady();
     for (;;) {
@@ -154,9 +171,7 @@ class ConsulServer {
     };
     arguments.lan->servers = [this] { return finder_.self().servers; };
     arguments.lan->add_server = [this](const env::HostPort& address) { finder_.AddAddress(address); };
-    const std::string& bound = config_.lan_address;
-    const std::string host = !server::IsWildcard(bound) ? bound : bound == "0.0.0.0" ? "127.0.0.1" : "::1";
-    arguments.servers.connection.endpoints = env::HostPort{host, config_.lan_port}.ToString();
+    arguments.servers.connection.endpoints = LocalAddressOf({config_.lan_address, config_.lan_port}).ToString();
     return arguments;
   }
 
@@ -186,7 +201,7 @@ class ConsulServer {
     std::string last_reason;
     const auto stopped = [&] {
       waiter.poll();
-      stopping_ = stopping_ || agent.leave_requested() || agent.exited();
+      stopping_ = stopping_ || agent.leave_requested() || agent.exited() || companion_exited_;
       return stopping_;
     };
     for (int repeats = 0, rounds = 0; !stopped(); ++repeats, ++rounds) {
@@ -266,7 +281,7 @@ class ConsulServer {
       for (const server::JoinRequest& request : node.events().refused_joins) autopilot.Admit(*host, request);
       autopilot.Tick(*host);
       if (!consul_locked_out_) LockOutConsul(host->machine().consul().store());
-      PublishMembership(host->backend().cluster().self, server::AddressesOf(host->backend().members()));
+      PublishMembership(*host);
     }
     *dismissed = node.lifecycle().exit() == server::NodeExit::kDismissed;
     return node.lifecycle().result();
@@ -275,7 +290,7 @@ class ConsulServer {
   // A server that leaves keeps running until it has been removed. A second signal stops it at once.
   void StopIfRequested(server::Node& node, const EmbeddedAgent& agent, Autopilot& autopilot) {
     const int signal = node.events().signal;
-    if (signal == 0 && !agent.leave_requested() && (stopping_ || !agent.exited())) return;
+    if (signal == 0 && !agent.leave_requested() && (stopping_ || !(agent.exited() || companion_exited_))) return;
 
     const bool signal_leaves = signal == SIGTERM ? config_.agent.leave_on_terminate : config_.agent.leave_on_interrupt;
     const bool leaves = signal == 0 ? agent.leave_requested() : signal_leaves && !stopping_;
@@ -288,12 +303,11 @@ class ConsulServer {
     }
   }
 
-  // Consul's own data stays in place until an import or a restore has raised the indexes, and Consul has stopped.
+  // Consul's own data stays in place until an import has finished, and Consul has stopped.
   void LockOutConsul(const coord::consul::Store& store) {
     const std::string folder = config_.data_dir + "/" + server::kConsulRaftFolder;
-    const bool is_imported = store.Find<coord::consul::TopicMark>("") != nullptr;
     const bool has_data = server::HasConsulData(context_.disk, server::kConsulRaftFolder);
-    if (has_data && (!is_imported || server::IsBeingWritten(folder))) return;
+    if (has_data && (!HasFinishedImport(store) || server::IsBeingWritten(folder))) return;
 
     consul_locked_out_ = true;
     Status locked = server::LockOut(folder, "Consul");
@@ -301,9 +315,12 @@ class ConsulServer {
     if (!locked.ok()) LogWarn("Consul could still be started here, and would serve outdated data: " + locked.message());
   }
 
-  void PublishMembership(ReplicaId id, const std::vector<server::Member>& members) {
+  void PublishMembership(host::GroupHost& host) {
+    const coord::ClusterView view = host.backend().cluster();
+    const std::vector<server::Member> members = server::AddressesOf(host.backend().members());
     finder_.EditSelf([&](ServerStatus& self) {
-      self.member_id = id.value;
+      self.member_id = view.self.value;
+      self.imported = view.leader && HasFinishedImport(host.machine().consul().store());
       self.peers.clear();
       for (const server::Member& member : members) self.peers.push_back(member.peer);
     });
@@ -340,6 +357,7 @@ class ConsulServer {
   const ConsulConfig& config_;
   bool stopping_ = false;
   bool consul_locked_out_ = false;
+  std::atomic<bool> companion_exited_ = false;
   env::PosixClock clock_;
   env::OsRandom random_;
   env::AsioExecutor executor_;
@@ -351,13 +369,17 @@ class ConsulServer {
 
 }  // namespace
 
-Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk,
-                       DiscoveryFile& file) {
+env::HostPort LocalAddressOf(const env::HostPort& bound) {
+  return {server::IsWildcard(bound.host) ? "127.0.0.1" : bound.host, bound.port};
+}
+
+Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk, DiscoveryFile& file,
+                       const ServerCompanion& companion) {
   const Result<server::ServeConfig> member = MakeMemberConfig(config, security);
   const auto dial_tls = OpenIfSet(security.lan_dial);
   const auto accept_tls = OpenIfSet(security.lan_accept);
   for (const Status& status : {member.status(), dial_tls.status(), accept_tls.status()}) RETURN_IF_ERROR(status);
-  return ConsulServer({config, security, disk, file, *member, *dial_tls, *accept_tls}).Run();
+  return ConsulServer({config, security, disk, file, *member, *dial_tls, *accept_tls}).Run(companion);
 }
 
 }  // namespace quorate::cli::consul

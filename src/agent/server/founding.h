@@ -38,6 +38,15 @@ struct ServerStatus {
     kLeft,    // It was a member before. It may join a cluster, but never founds one.
   };
 
+  // What the host of a member that `consul prepare` runs is doing.
+  enum class Preparation : std::uint8_t {
+    kIdle,
+    kCopying,    // Its Consul leads, and the copy follows the changes.
+    kWaiting,    // Its Consul was stopped for the switch, and does not start while this member runs.
+    kFinishing,  // Its Consul has led until the quorum was lost, and the last changes are being copied.
+    kSwitched,   // It knows that the import has finished.
+  };
+
   Founder self;
   State state = State::kEmpty;
   std::uint32_t bootstrap_expect = 0;
@@ -47,6 +56,8 @@ struct ServerStatus {
   std::vector<env::HostPort> servers = {};  // The LAN addresses of the servers that it reaches, and its own.
   std::vector<env::HostPort> peers = {};    // The peer addresses in a member's table.
   std::uint64_t member_id = 0;              // Zero until the member runs.
+  bool imported = false;                    // The member has a leader, and the data of a finished import.
+  Preparation preparation = Preparation::kIdle;
 };
 
 struct FoundingStep {

@@ -98,7 +98,7 @@ Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
 
 }  // namespace
 
-Status RunConsulAgent(const ConsulConfig& given) {
+Status RunConsulAgent(const ConsulConfig& given, const ServerCompanion& companion) {
   server::SetUpSignalsIfPid1();
   RETURN_IF_ERROR(SetUpLog(given.log));
   for (const std::string& warning : given.warnings) LogWarn(warning);
@@ -130,9 +130,8 @@ Status RunConsulAgent(const ConsulConfig& given) {
     config.member.api.own_agent_secret = config.agent.node_secret;
     ASSIGN_OR_RETURN(config.member.inherited_check_networks, net::ParseNetworks(config.agent.check_networks));
   }
-  // A Consul client has used this directory before. Its node id and checks are taken over at the first start.
-  if (disk.Exists("node-id") && !disk.Exists("agent/agent.json")) config.agent.from_dir = config.data_dir;
-  return config.server ? RunConsulServer(config, security, disk, file) : RunClient(config, file);
+  if (!config.dev) config.agent.from_dir = config.data_dir;
+  return config.server ? RunConsulServer(config, security, disk, file, companion) : RunClient(config, file);
 }
 
 }  // namespace quorate::cli::consul

@@ -2,11 +2,12 @@
 #pragma once
 
 #include "agent/config/consul_config.h"
+#include "agent/server/consul_server.h"
 #include "base/result.h"
 
 namespace quorate::cli::consul {
 
 // Sets up the log, logs the configuration's warnings, and serves on the calling thread until the agent is stopped.
-Status RunConsulAgent(const ConsulConfig& config);
+Status RunConsulAgent(const ConsulConfig& config, const ServerCompanion& companion = {});
 
 }  // namespace quorate::cli::consul

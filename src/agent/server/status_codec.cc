@@ -49,6 +49,7 @@ std::string EncodeServerStatus(const ServerStatus& status) {
   json.Add("Self", FounderToJson(status.self)).Add("State", kServerStateNames[static_cast<std::size_t>(status.state)]);
   json.Add("BootstrapExpect", std::uint64_t{status.bootstrap_expect}).Add("Promise", promise);
   json.Add("Token", status.token).Add("LAN", status.lan.ToString()).Add("MemberID", status.member_id);
+  json.Add("Imported", status.imported).Add("Preparation", static_cast<int>(status.preparation));
   return json.Add("Servers", AddressesToText(status.servers)).Add("Peers", AddressesToText(status.peers)).Line();
 }
 
@@ -60,6 +61,8 @@ Result<ServerStatus> DecodeServerStatus(std::string_view json) {
   for (const frontend::consul::Value& item : input["Promise"].Items()) status.promise.push_back(FounderFromJson(item));
   status.token = input["Token"].Text();
   status.member_id = input["MemberID"].Unsigned();
+  status.imported = input["Imported"].Bool();
+  status.preparation = static_cast<ServerStatus::Preparation>(input["Preparation"].Unsigned());
   status.lan = AddressFromJson(input["LAN"]);
   status.servers = AddressesFromJson(input["Servers"]);
   status.peers = AddressesFromJson(input["Peers"]);

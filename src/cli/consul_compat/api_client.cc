@@ -62,7 +62,8 @@ Result<client::Endpoint> ConsulApiEndpoint(const GoArguments& arguments) {
   return client::Endpoint{server.host, server.port, *tls};
 }
 
-// The order of precedence is -token, -token-file, CONSUL_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN.
+}  // namespace
+
 Result<std::string> ConsulApiToken(const GoArguments& arguments) {
   std::string file = arguments.Text("token-file");
   if (!arguments.Text("token").empty()) return arguments.Text("token");
@@ -71,8 +72,6 @@ Result<std::string> ConsulApiToken(const GoArguments& arguments) {
   RETURN_IF_ERROR(text.status());
   return Trim(*text).empty() ? VariableOrEmpty("CONSUL_HTTP_TOKEN") : std::string(Trim(*text));
 }
-
-}  // namespace
 
 std::vector<GoFlag> WithConsulApiFlags(std::vector<GoFlag> flags) {
   flags.insert(flags.end(),

@@ -17,6 +17,9 @@ std::vector<GoFlag> WithConsulApiFlags(std::vector<GoFlag> flags);
 // Also adds -datacenter and -stale, which ConsulApiTarget reads.
 std::vector<GoFlag> WithConsulServerFlags(std::vector<GoFlag> flags);
 
+// The order of precedence is -token, -token-file, CONSUL_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN.
+Result<std::string> ConsulApiToken(const GoArguments& arguments);
+
 // Returns the target for `path`, which is relative to /v1/, with `parameters` and those that the flags stand for.
 std::string ConsulApiTarget(const GoArguments& arguments, const std::string& path,
                             coord::consul::Pairs parameters = {});

@@ -1,14 +1,11 @@
 #include "cli/consul_compat/consul_main.h"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <span>
 
 #include "cli/consul_compat/command.h"
+#include "cli/consul_compat/switching/consul_process.h"
 
 namespace quorate::cli {
 namespace consul {
@@ -28,8 +25,11 @@ std::string ConsulUsage(const std::vector<ConsulCommand>& commands) {
          "Install Consul's package beside quorate-consul, or put its program on the PATH as consul.distrib.";
 }
 
-int RunConsulCommand(const ConsulCommand& command, std::span<const std::string> words) {
+int RunConsulCommand(const ConsulCommand& command, std::span<const std::string> words,
+                     const std::vector<std::string>& consul_command) {
   const Result<GoArguments> arguments = ParseGoFlags(words, command.flags);
+  if (!arguments.ok() && command.name == "agent" && !consul_command.empty())
+    return RunConsulDespite(arguments.status(), consul_command);
   const std::string name = "consul " + std::string(command.name);
   if (!arguments.ok()) return FailConsulCommand(arguments.status().message() + "\n`" + name + " -h` lists the flags.");
   if (!arguments->help) return command.run(*arguments);
@@ -39,19 +39,20 @@ int RunConsulCommand(const ConsulCommand& command, std::span<const std::string> 
   return 0;
 }
 
-// Returns only if Consul's own program cannot be run. The package quorate-consul gives that program this name.
-void RunConsulsOwnProgram(char** argv) {
-  static char program[] = "consul.distrib";
-  argv[0] = program;
-  ::execvp(program, argv);
-  if (const int error = errno; error != ENOENT) FailConsulCommand(std::string(program) + ": " + std::strerror(error));
+std::vector<std::string> MakeCommandForConsul(const char* own_path, const std::vector<std::string>& words) {
+  const std::optional<std::string> program = FindConsulsProgram(own_path);
+  if (!program) return {};
+  std::vector<std::string> command{*program};
+  command.append_range(words);
+  return command;
 }
 
 int RunConsul(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
+  const std::vector<std::string> consul_command = MakeCommandForConsul(argv[0], words);
   std::vector<ConsulCommand> commands;
   for (const auto& group :
-       {LocalConsulCommands(), RemoteConsulCommands(), KvConsulCommands(), SnapshotConsulCommands()})
+       {LocalConsulCommands(consul_command), RemoteConsulCommands(), KvConsulCommands(), SnapshotConsulCommands()})
     commands.insert(commands.end(), group.begin(), group.end());
   std::ranges::sort(commands, {}, &ConsulCommand::name);
   std::string name = words.empty() ? "" : words[0];
@@ -65,13 +66,15 @@ int RunConsul(int argc, char** argv) {
     name += " " + last_word;
   }
   const auto command = std::ranges::find(commands, name, &ConsulCommand::name);
-  if (command != commands.end()) return RunConsulCommand(*command, std::span(words).subspan(name_words));
+  if (command != commands.end())
+    return RunConsulCommand(*command, std::span(words).subspan(name_words), consul_command);
   if (last_word == "-h" || last_word == "-help" || last_word == "--help") {
     std::puts(ConsulUsage(commands).c_str());
     return 0;
   }
   // Consul skips an empty word, and could then start its own agent.
-  if (!name.empty() && !name.starts_with('-')) RunConsulsOwnProgram(argv);
+  if (!name.empty() && !name.starts_with('-') && !consul_command.empty())
+    FailConsulCommand(ExecuteConsul(consul_command).message());
   FailConsulCommand((name.empty() ? "" : "`consul " + name + "` is not included.\n\n") + ConsulUsage(commands));
   return kConsulExitUnknownCommand;
 }

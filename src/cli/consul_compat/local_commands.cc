@@ -1,12 +1,17 @@
-// Implements the commands of `consul` that contact no agent.
+// Implements the commands of `consul` that work on this host, rather than through an agent's API.
 #include <cstdio>
 
 #include "agent/config/agent_flags.h"
 #include "agent/config/load_config.h"
 #include "agent/config/reported_version.h"
-#include "agent/server/run_agent.h"
+#include "base/quantities.h"
 #include "base/version.h"
+#include "cli/consul_compat/api_client.h"
 #include "cli/consul_compat/command.h"
+#include "cli/consul_compat/switching/consul_process.h"
+#include "cli/consul_compat/switching/dry_run.h"
+#include "cli/consul_compat/switching/preparation.h"
+#include "cli/consul_compat/switching/supervisor.h"
 #include "env/posix/os_random.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -14,20 +19,47 @@
 namespace quorate::cli::consul {
 namespace {
 
-// The check before a switch. `consul validate` must not fail for these settings, because unit files run it at each
-// start.
-int DryRunConsulAgent(const ConsulConfig& config) {
-  for (const std::string& warning : config.warnings) FailConsulCommand(Printable(warning));
-  const std::string objections = server::DescribeForDryRun(config.agent.ignored_settings);
-  std::fputs(objections.empty() ? "verdict: this agent can be switched\n" : objections.c_str(), stdout);
-  return objections.empty() ? 0 : 1;
+int FailAgent(const Status& status) {
+  return FailConsulCommand("==> " + Printable(status.message()));
 }
 
-int RunConsulAgentCommand(const GoArguments& arguments) {
+int RunConsulAgentCommand(const GoArguments& arguments, const std::vector<std::string>& consul_command) {
   const Result<ConsulConfig> config = LoadConsulConfig(arguments, LoadPurpose::kStart);
-  if (config.ok() && arguments.IsOn("dry-run")) return DryRunConsulAgent(*config);
-  const Status status = config.ok() ? RunConsulAgent(*config) : config.status();
-  return status.ok() ? 0 : FailConsulCommand("==> " + Printable(status.message()));
+  if (!config.ok() && !consul_command.empty() && MayStillRunConsul(arguments))
+    return RunConsulDespite(config.status(), consul_command);
+  if (!config.ok()) return FailAgent(config.status());
+
+  if (arguments.IsOn("dry-run")) {
+    const Result<std::string> token = ConsulApiToken(arguments);
+    return token.ok() ? DryRunConsulAgent(*config, *token) : FailAgent(token.status());
+  }
+  const Result<int> status = SuperviseAgent(*config, consul_command);
+  return status.ok() ? *status : FailAgent(status.status());
+}
+
+std::vector<GoFlag> ConsulPrepareFlags() {
+  std::vector<GoFlag> flags = ConsulAgentFlags();
+  std::erase_if(flags, [](const GoFlag& flag) { return flag.name == "dry-run"; });
+  flags.insert(flags.begin(),
+               {{"token-file", false, "Read a management token from this file (or set CONSUL_HTTP_TOKEN)."},
+                {"port-offset", false, "Until the switch, add this to the server port and the LAN port (default 10)."},
+                {"drop-unsupported", true, "Switch even if Consul has fields or records that cannot be kept."}});
+  return flags;
+}
+
+int RunConsulPrepare(const GoArguments& arguments) {
+  const Result<ConsulConfig> config = LoadConsulConfig(arguments, LoadPurpose::kStart);
+  const Result<std::string> token = ConsulApiToken(arguments);
+  if (!config.ok() || !token.ok()) return FailAgent(config.ok() ? token.status() : config.status());
+  const auto offset = ParseInteger<std::uint16_t>(arguments.Find("port-offset").value_or("10"));
+  if (!offset || *offset == 0) return FailConsulCommand("-port-offset must be a positive number");
+  if (const std::string objections = server::DescribeForDryRun(config->agent.ignored_settings); !objections.empty())
+    return FailConsulCommand(std::string(Trim(objections)));
+
+  const Status switched = PrepareServer(*config, {*token, *offset, arguments.IsOn("drop-unsupported")});
+  if (!switched.ok()) return FailConsulCommand("Not switched: " + Printable(switched.message()) + ".");
+  PrintLine("Switched. If the service does not run on this host, start it now.");
+  return 0;
 }
 
 int RunConsulValidate(const GoArguments& arguments) {
@@ -72,8 +104,16 @@ int RunConsulVersion(const GoArguments& arguments) {
 
 }  // namespace
 
-std::vector<ConsulCommand> LocalConsulCommands() {
-  return {{"agent", "", "Run a server or a client agent.", ConsulAgentFlags(), RunConsulAgentCommand},
+int RunConsulDespite(const Status& refusal, const std::vector<std::string>& consul_command) {
+  FailConsulCommand("Consul runs, but this host will not follow a switch to Quorate: " + Printable(refusal.message()));
+  return FailAgent(ExecuteConsul(consul_command));
+}
+
+std::vector<ConsulCommand> LocalConsulCommands(const std::vector<std::string>& consul_command) {
+  return {{"agent", "", "Run a server or a client agent.", ConsulAgentFlags(),
+           std::bind_back(RunConsulAgentCommand, consul_command)},
+          {"prepare", "", "Copy a running Consul server's data, so that a restart switches it.", ConsulPrepareFlags(),
+           RunConsulPrepare},
           {"keygen", "", "Print a new key for the setting encrypt.", {}, RunConsulKeygen},
           {"validate",
            "FILE_OR_DIRECTORY...",

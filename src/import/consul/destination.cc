@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "base/time_units.h"
+#include "frontend/consul/migration/import_checks.h"
+#include "frontend/consul/rights.h"
 
 namespace quorate::cli::consul {
 namespace {
@@ -15,6 +17,10 @@ constexpr char kImportRoute[] = "quorate/import";
 constexpr char kMembersService[] = "consul";
 constexpr std::size_t kImportBatchBytes = 512 << 10;
 constexpr std::uint64_t kReadTimeoutNs = 120 * kSecond;
+
+state::Note UnfinishedNote() {
+  return {frontend::consul::migration::kUnfinishedImportNote};
+}
 
 // Adds the keys of the `existing` records whose `field` equals that of a record in `desired`.
 template <class Record>
@@ -68,6 +74,17 @@ std::size_t Destination::ClaimExistingRecords() {
   return imported_.size();
 }
 
+void Destination::ClaimAclRecords() {
+  using enum RecordKind;
+  const std::set kinds{kPolicy, kRole, kToken, kAuthMethod, kBindingRule};
+  const std::set<RowKey> builtin{{kPolicy, frontend::consul::kManagementPolicy},
+                                 {kPolicy, frontend::consul::kReadOnlyPolicy},
+                                 {kToken, frontend::consul::kAnonymousToken}};
+  for (const auto& [key, record] : existing_) {
+    if (kinds.contains(key.first) && !builtin.contains(key)) imported_.insert(key);
+  }
+}
+
 state::Operations Destination::Differences(const Rows& desired) const {
   state::Operations operations;
   for (const auto& [key, record] : desired) {
@@ -89,6 +106,7 @@ Status Destination::Write(const Rows& desired, state::Index index) {
   AddConflictingKeys(existing_, desired, &state::Policy::name, &imported_);
   AddConflictingKeys(existing_, desired, &state::Role::name, &imported_);
   state::Operations operations = Differences(desired);
+  operations.insert(operations.begin(), Op(Verb::kImport, UnfinishedNote()));
   operations.push_back(Op(Verb::kRaiseIndex, state::TopicMark{"", index}));
   existing_valid_ = false;
   RETURN_IF_ERROR(Send(operations));
@@ -107,6 +125,10 @@ Status Destination::Verify(const Rows& desired) {
   if (differences.empty()) return Status::Ok();
   return Status::FailedPrecondition(std::to_string(differences.size()) +
                                     " records differ from what was sent: are clients already writing to it?");
+}
+
+Status Destination::MarkFinished() {
+  return Send({Op(Verb::kErase, UnfinishedNote())});
 }
 
 Status Destination::RenewTtls() {

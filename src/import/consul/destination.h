@@ -33,6 +33,7 @@ class Destination {
   // Allows later writes to remove the keys, sessions, catalog entries and prepared queries that the cluster already
   // has. Returns the number of such records.
   std::size_t ClaimExistingRecords();
+  void ClaimAclRecords();  // Likewise, except for the built-in ones.
   bool IsMember(const std::string& node) const { return members_.contains(coord::consul::Lower(node)); }
 
   // Sends the differences between `desired` and the cluster's known records, and raises the cluster's index to `index`.
@@ -40,7 +41,8 @@ class Destination {
   // Reads the records back and compares them with `desired`. Ignores health checks, whose status the members may
   // already have updated.
   Status Verify(const Rows& desired);
-  Status RenewTtls();  // Keeps TTL sessions and checks alive while their clients still use Consul.
+  Status MarkFinished();  // From then on, the agents of the datacenter take over from Consul's.
+  Status RenewTtls();     // Keeps TTL sessions and checks alive while their clients still use Consul.
 
  private:
   coord::consul::Operations Differences(const Rows& desired) const;

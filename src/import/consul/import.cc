@@ -73,19 +73,22 @@ void PrintNames(const std::string& heading, const std::vector<std::string>& name
   if (!names.empty()) PrintNotice(api::migration::ListSomeNames(heading, names));
 }
 
-class ConsulImporter {
+class ConsulImporter final : public PreparedImport {
  public:
-  explicit ConsulImporter(const ImportArguments& arguments) : arguments_(arguments) {}
+  ConsulImporter(ImportArguments arguments, bool is_prepared)
+      : arguments_(std::move(arguments)), is_prepared_(is_prepared) {}
 
   Status Prepare() {
     RETURN_IF_ERROR(to_.Open(arguments_.to));
+    if (arguments_.finish) return Status::Ok();
     const Result<Datacenter> target_dc = InspectDatacenter(to_, "--token-file");
     const Result<Datacenter> source_dc =
         arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->settings.name : "");
     RETURN_IF_ERROR(source_dc.status());
     RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
     RETURN_IF_ERROR(api::migration::CheckDestination(source_dc->settings, target_dc->settings));
-    if (target_dc->has_lan_port) rows_of_servers_ = destination_.existing();
+    if (is_prepared_) destination_.ClaimAclRecords();
+    if (target_dc->has_lan_port && !is_prepared_) rows_of_servers_ = destination_.existing();
     if (const std::size_t existing = destination_.ClaimExistingRecords(); existing != 0 && !arguments_.replace) {
       return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
                                         " keys, sessions or catalog entries; use --replace to discard them");
@@ -94,11 +97,20 @@ class ConsulImporter {
   }
 
   Status Run() {
+    if (arguments_.finish) return MarkFinished();
     RETURN_IF_ERROR(CopyAll());
     if (source_ && !arguments_.once) FollowUntilSwitch();
+    RETURN_IF_ERROR(MarkFinished());
     PrintSummary();
     return Status::Ok();
   }
+
+  Status CopyLastChanges() override {
+    source_->StopAskingLeader();
+    return Switch();
+  }
+
+  Status MarkFinished() override { return WithPrefix("the cluster", destination_.MarkFinished()); }
 
  private:
   Result<Datacenter> OpenServers() {
@@ -124,7 +136,7 @@ class ConsulImporter {
 
   api::Index SourceIndex() const { return source_ ? source_->index() : snapshot_.index; }
 
-  Status CopyAll() {
+  Status CopyAll() override {
     if (source_) RETURN_IF_ERROR(WithPrefix("Consul", source_->ReadAll().status()));
     RETURN_IF_ERROR(ReadDirectories());
     RETURN_IF_ERROR(RequireNothingDropped());
@@ -147,11 +159,12 @@ class ConsulImporter {
       write_pending_ = true;
       PrintNotice("Cannot switch over: " + switched.message() + ". The copy is as of index " +
                   std::to_string(written_index_) +
-                  ". Press Ctrl-C to try again, or Ctrl-\\ to exit and keep this copy.");
+                  ". Press Ctrl-C to try again, or Ctrl-\\ to exit. To use this copy as it is, then run the import "
+                  "with --finish.");
     }
   }
 
-  void SyncChanges() {
+  void SyncChanges() override {
     Pause(kPollIntervalNs);
     const Result<bool> changed = source_->PollChanges();
     write_pending_ = write_pending_ || (changed.ok() && *changed);
@@ -208,7 +221,8 @@ class ConsulImporter {
     desired_ = std::move(records.rows);
     for (api::Check& check : RecordsIn<api::Check>(desired_)) {
       const auto known = definitions_.find(KeyOf(check));
-      api::migration::AdoptCheck(destination_.IsMember(check.node),
+      // A prepared member's host gets an agent, which has the definitions.
+      api::migration::AdoptCheck(!is_prepared_ && destination_.IsMember(check.node),
                                  known == definitions_.end() ? nullptr : &known->second,
                                  static_cast<std::uint64_t>(arguments_.grace_seconds * kSecond), &check);
       AddRow(check, &desired_);
@@ -282,7 +296,8 @@ class ConsulImporter {
     PrintLine(line.Line());
   }
 
-  const ImportArguments& arguments_;
+  const ImportArguments arguments_;
+  const bool is_prepared_;
   env::AsioExecutor executor_;
   net::Reactor reactor_{executor_.context()};
   ServerPool from_{executor_, reactor_}, to_{executor_, reactor_};
@@ -301,8 +316,15 @@ class ConsulImporter {
 
 }  // namespace
 
+Result<std::unique_ptr<PreparedImport>> PreparedImport::Open(ImportArguments arguments) {
+  arguments.replace = true;
+  auto importer = std::make_unique<ConsulImporter>(std::move(arguments), /*is_prepared=*/true);
+  RETURN_IF_ERROR(importer->Prepare());
+  return std::unique_ptr<PreparedImport>(std::move(importer));
+}
+
 int RunImport(const ImportArguments& arguments) {
-  ConsulImporter importer(arguments);
+  ConsulImporter importer(arguments, /*is_prepared=*/false);
   if (const Status ready = importer.Prepare(); !ready.ok()) return FailToRun(kImportConsul, Printable(ready.message()));
   const Status imported = importer.Run();
   if (imported.ok()) return kExitGood;

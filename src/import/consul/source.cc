@@ -136,7 +136,7 @@ Result<std::string> Source::ReadAll() {
 
 Status Source::ReadLists(std::string* changed_list) {
   ASSIGN_OR_RETURN(const std::string leader, BodyOf(servers_.SendAndWait(servers_.MakeGet("status/leader"))));
-  leaderless_ = Trim(leader) == "\"\"";
+  leaderless_ = !asks_leader_ || Trim(leader) == "\"\"";
   const std::string consistency = leaderless_ ? "stale" : "consistent";
   for (List& list : lists_) {
     servers_.Cancel(std::exchange(list.watch, 0));

@@ -31,6 +31,9 @@ class Source {
   // previous read, or an empty string. Changes to services and checks are not reported.
   Result<std::string> ReadAll();
 
+  // Call it when the server has all writes and can accept no more. A read from the leader would wait for a quorum.
+  void StopAskingLeader() { asks_leader_ = false; }
+
   ConvertedRecords records() const;
   coord::consul::Index index() const;              // The highest index seen.
   bool leaderless() const { return leaderless_; }  // As of the last ReadAll.
@@ -67,6 +70,7 @@ class Source {
   std::vector<List> lists_;
   std::map<std::string, ConvertedRecords> unsupported_;  // By the list's path. Only `dropped` is used.
   bool leaderless_ = false;
+  bool asks_leader_ = true;
 };
 
 }  // namespace quorate::cli::consul

@@ -73,6 +73,11 @@ bool HasArchive(const env::Disk& disk) {
   return names.ok() && NewestArchiveNumber(*names) != 0;
 }
 
+Status CreateEmptyArchive(env::Disk& disk) {
+  RETURN_IF_ERROR(disk.CreateDirectory(ArchiveFolder(1)));
+  return disk.SyncDirectory("");
+}
+
 bool IsArchiveFolder(const std::string& name) {
   return ArchiveNumber(name) != 0;
 }

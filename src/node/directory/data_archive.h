@@ -24,6 +24,8 @@ Result<std::string> BeginArchive(env::Disk& disk, const std::string& cluster_fil
 Result<std::optional<std::string>> FinishArchive(env::Disk& disk, const std::string& cluster_file);
 // Returns true if DIR has an archive folder. If it also lacks the cluster file, the node has yet to rejoin.
 bool HasArchive(const env::Disk& disk);
+// Creates an archive without files. The node then joins a cluster, but never founds one.
+Status CreateEmptyArchive(env::Disk& disk);
 bool IsArchiveFolder(const std::string& name);
 // An empty file beside data that a peer has refused as outdated. The node does not vote with that data, and a recovery
 // knows that it is incomplete. The file moves into the archive with the data.

@@ -61,7 +61,8 @@ Status RefuseForeignData(const std::string& data_dir, const zookeeper::Settings*
     return Status::FailedPrecondition(
         data_dir +
         " holds the data of a Consul server, which Quorate cannot read. Start Consul again, and copy its data with "
-        "`quorate import consul` to servers that have other data directories (docs/guide/from-consul.md)");
+        "`consul prepare`, or with `quorate import consul` to servers that have other data directories "
+        "(docs/guide/from-consul.md)");
   }
   const bool is_decided = zookeeper_settings != nullptr && HasDecidedAbout(*zookeeper_settings, data_dir);
   if (!is_decided && IsZooKeeperDirectory(data_dir)) {

@@ -163,11 +163,13 @@ Status AddDefinitions(const ConfigSource& source, std::vector<std::string>* warn
   for (const std::string kind : {"service", "check"}) {
     for (ConfigValue& block : DefinitionBlocksOf(source.root, kind)) {
       block = NormalizeBlock(std::move(block));
-      if (warnings != nullptr && RemoveSidecar(&block))
+      const bool had_sidecar = warnings != nullptr && RemoveSidecar(&block);
+      if (had_sidecar)
         warnings->push_back(source.Place(block.line) + ": sidecar_service has no effect: there is no service mesh");
       Result<AgentDefinition> definition = DefinitionOfBlock(kind, block);
       if (!definition.ok()) return source.ErrorAt(block.line, definition.status().message());
       definition->file = source.name;
+      definition->had_sidecar = had_sidecar;
       const auto [position, is_new] = positions.emplace(key_of(*definition), definitions->size());
       AgentDefinition& slot = is_new ? definitions->emplace_back() : (*definitions)[position->second];
       if (!is_new) {
@@ -216,49 +218,47 @@ Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::stri
   return definitions;
 }
 
+Result<AgentDefinition> ParseStoredCheck(Value stored) {
+  std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
+  AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
+  const Value type = stored["ChkType"];
+  AppendJsonFields(type, {"HTTP", "Header", "Method", "Body", "DisableRedirects", "TCP", "UDP", "GRPC"}, &body);
+  AppendJsonFields(type, {"TLSSkipVerify", "TLSServerName", "TCPUseTLS", "GRPCUseTLS"}, &body);
+  AppendJsonFields(type, {"AliasNode", "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL"}, &body);
+  AppendJsonFields(type, {"SuccessBeforePassing", "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"}, &body);
+  AppendJsonFields(type, {"OutputMaxSize"}, &body);
+  return ParseDefinition("check", body + "}", stored["Token"].Text());
+}
+
+Status RequireConsulDirectory(const std::string& directory) {
+  if (std::error_code ignored; std::filesystem::exists(directory + "/node-id", ignored)) return Status::Ok();
+  return Status::InvalidArgument(directory +
+                                 " is not a Consul data directory, or cannot be read: no node-id file was found");
+}
+
+Result<std::vector<std::string>> ListStoredFiles(const std::string& folder) {
+  std::error_code error;
+  if (!std::filesystem::exists(folder, error) && !error) return std::vector<std::string>();
+  ASSIGN_OR_RETURN(std::vector<std::string> files, FilesIn(folder));
+  std::erase_if(files, [&error](const std::string& file) {
+    return file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error);
+  });
+  return files;
+}
+
 Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory,
                                                            std::vector<std::string>* skipped) {
+  RETURN_IF_ERROR(RequireConsulDirectory(directory));
+  ASSIGN_OR_RETURN(const std::vector<std::string> files, ListStoredFiles(directory + "/checks"));
   std::vector<AgentDefinition> definitions;
-  std::error_code error;
-  if (!std::filesystem::exists(directory + "/node-id", error)) {
-    return Status::InvalidArgument(directory +
-                                   " is not a Consul data directory, or cannot be read: no node-id file was found");
-  }
-  if (!std::filesystem::exists(directory + "/checks", error)) return definitions;
-  ASSIGN_OR_RETURN(const std::vector<std::string> files, FilesIn(directory + "/checks"));
   for (const std::string& file : files) {
-    if (file.ends_with(".tmp") || !std::filesystem::is_regular_file(file, error)) continue;
     ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(file));
     Input stored(text);
-    std::string body = "{\"ID\":" + JsonString(stored["Check"]["CheckID"].Text());
-    AppendJsonFields(stored["Check"], {"Name", "Notes", "ServiceID"}, &body);
-    AppendJsonFields(stored["ChkType"],
-                     {"HTTP",
-                      "Header",
-                      "Method",
-                      "Body",
-                      "TLSSkipVerify",
-                      "TCP",
-                      "TCPUseTLS",
-                      "UDP",
-                      "GRPC",
-                      "GRPCUseTLS",
-                      "AliasNode",
-                      "AliasService",
-                      "ScriptArgs",
-                      "Interval",
-                      "Timeout",
-                      "TTL",
-                      "SuccessBeforePassing",
-                      "FailuresBeforeCritical",
-                      "DeregisterCriticalServiceAfter",
-                      "TLSServerName",
-                      "DisableRedirects"},
-                     &body);
-    Result<AgentDefinition> definition = ParseDefinition("check", body + "}", stored["Token"].Text());
+    if (stored["Check"] && !stored["ChkType"]) continue;  // Maintenance mode needs no definition.
+    Result<AgentDefinition> definition = ParseStoredCheck(stored.root());
     if (!definition.ok()) {
       LogWarn(Printable(file + " is skipped: " + definition.status().message()));
-      if (skipped != nullptr) skipped->push_back(stored["Check"]["CheckID"].Text());
+      skipped->push_back(stored["Check"]["CheckID"].Text());
       continue;
     }
     definition->checks.front().node = stored["Check"]["Node"].Text();

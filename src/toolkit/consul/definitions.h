@@ -24,6 +24,7 @@ struct AgentDefinition {
   std::string id = {};
   std::vector<coord::consul::Check> checks = {};
   std::string file = {};
+  bool had_sidecar = false;  // The service's sidecar proxy was left out.
 };
 Result<AgentDefinition> ParseDefinition(const std::string& kind, std::string_view body, const std::string& token,
                                         frontend::consul::Scripts scripts = frontend::consul::Scripts::kRefuse);
@@ -43,9 +44,14 @@ Status AddWatches(const ConfigSource& source, std::vector<WatchDefinition>* watc
 Result<std::vector<AgentDefinition>> ReadDefinitions(const std::vector<std::string>& paths,
                                                      std::vector<WatchDefinition>* watches);
 
+Status RequireConsulDirectory(const std::string& directory);
+// Returns the paths of the complete files in a folder of Consul's data directory. The folder need not exist.
+Result<std::vector<std::string>> ListStoredFiles(const std::string& folder);
+Result<AgentDefinition> ParseStoredCheck(frontend::consul::Value stored);  // Takes a file of the folder `checks`.
+
 // Reads the checks in a Consul agent's data directory. Unlike those of ReadDefinitions, they have their node set.
-// A check that Quorate cannot run is logged and left out. If `skipped` is given, the check's id is added to it.
+// A check that Quorate cannot run is logged and left out, and its id is added to `skipped`.
 Result<std::vector<AgentDefinition>> ReadConsulAgentChecks(const std::string& directory,
-                                                           std::vector<std::string>* skipped = nullptr);
+                                                           std::vector<std::string>* skipped);
 
 }  // namespace quorate::cli::consul

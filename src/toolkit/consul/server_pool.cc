@@ -47,11 +47,12 @@ Result<std::string> BodyOf(Result<net::HttpReply> reply) {
 
 Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string& node) {
   const Result<std::string> token =
-      arguments.token_file.empty() ? std::string() : env::ReadTokenFile(arguments.token_file);
+      arguments.token_file.empty() ? arguments.token : env::ReadTokenFile(arguments.token_file);
   RETURN_IF_ERROR(token.status());
   ASSIGN_OR_RETURN(const std::vector<client::Endpoint> endpoints, Endpoints(arguments.connection));
   for (const client::Endpoint& endpoint : endpoints) {
-    if (endpoint.port == 0) return Status::InvalidArgument(endpoint.ToString() + " is not HOST:PORT");
+    if (endpoint.port == 0 && env::SocketPathOf(endpoint.host).empty())
+      return Status::InvalidArgument(endpoint.ToString() + " is not HOST:PORT");
     const auto tls = TlsForServer(arguments, endpoint.tls);
     RETURN_IF_ERROR(tls.status());
     tls_ = *tls;

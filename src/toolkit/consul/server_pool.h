@@ -27,6 +27,7 @@ namespace quorate::cli::consul {
 struct ServerPoolArguments {
   ConnectionArguments connection;  // The endpoints and TLS settings.
   std::string token_file;
+  std::string token;        // Used if there is no file.
   std::string server_name;  // If set, a server's certificate must name this host, instead of the address dialed.
   std::optional<env::TlsOptions> tls;  // If set, replaces all other TLS settings.
   net::HttpHeaders headers;            // Added to each request.

@@ -15,6 +15,9 @@ inline constexpr char kDroppedIntentions[] = "intentions";
 inline constexpr char kDroppedConfigEntries[] = "configuration entries";
 inline constexpr char kDroppedPeerings[] = "peerings";
 
+// A Note with this id exists from an import's first write until it has finished.
+inline constexpr char kUnfinishedImportNote[] = "import/unfinished";
+
 struct DatacenterSettings {
   std::string name;
   bool has_acls = false;

@@ -10,6 +10,7 @@
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/filter.h"
+#include "net/ip_address.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -91,8 +92,7 @@ Status RegisterService(Call& call) {
   Service& service = registration.service;
   const Service* existing = FindOnAgent<Service>(call, service.id);
   const bool same_instance = existing != nullptr && !service.address.empty() && existing->address == service.address &&
-                             existing->port == service.port && !service.address.starts_with("127.") &&
-                             service.address != "localhost";
+                             existing->port == service.port && !net::IsLoopback(service.address);
   service.node = same_instance ? existing->node : call.node();
   RETURN_IF_ERROR(AuthorizeChange(call, service));
   Operations operations{Op(Verb::kSet, service)};
