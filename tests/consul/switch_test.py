@@ -143,7 +143,7 @@ def ignored_settings_that_matter_fail_the_dry_run_and_are_findings():
 
     def consul(**settings):
         file = hosts.directory / f"{next(iter(settings))}.json"
-        file.write_text(json.dumps({"data_dir": "data", "bind_addr": "127.0.0.1", **settings}))
+        file.write_text(json.dumps({"data_dir": "data", "bind_addr": "127.0.0.1", "ports": {"http": free_ports(1)[0]}, **settings}))
         return ["consul", "agent", "-dry-run", "-config-file", file]
 
     def zookeeper(line):
@@ -152,7 +152,8 @@ def ignored_settings_that_matter_fail_the_dry_run_and_are_findings():
         return ["serve", "--dry-run", "--zoo-cfg", file]
 
     with Hosts() as hosts:
-        for command, name in ((consul(connect={"enabled": True}), "connect.enabled"),
+        for command, name in ((consul(connect={"enabled": True}), None),
+                              (consul(service={"name": "web", "connect": {"sidecar_service": {}}}), "sidecar_service"),
                               (consul(dns_config={"allow_stale": False}), "dns_config.allow_stale"),
                               (consul(acl={"enabled": True, "down_policy": "allow"}), "acl.down_policy"),
                               (consul(config_entries={"bootstrap": [{"kind": "proxy-defaults"}]}), "config_entries"),
@@ -168,12 +169,12 @@ def ignored_settings_that_matter_fail_the_dry_run_and_are_findings():
                 same(dry_run(command, accepted=name).returncode, 0)
 
     with Hosts() as hosts:
-        server = Configured(hosts).write(connect={"enabled": True}).start()
+        server = Configured(hosts).write(peering={"enabled": True}).start()
         Configured(hosts, server).write(enable_syslog=True).start()
 
         def has_both():
             report = quorate("doctor", "--data-dir", server.folder / "data").stdout
-            return "connect.enabled" in report and "enable_syslog" in report
+            return "peering.enabled" in report and "enable_syslog" in report
         wait_for("the doctor to name both settings", has_both)
 
 

@@ -81,7 +81,7 @@ class ConsulImporter final : public PreparedImport {
   Status Prepare() {
     RETURN_IF_ERROR(to_.Open(arguments_.to));
     if (arguments_.finish) return Status::Ok();
-    const Result<Datacenter> target_dc = InspectDatacenter(to_, "--token-file");
+    const Result<Datacenter> target_dc = InspectDatacenter(to_, is_prepared_ ? "CONSUL_HTTP_TOKEN" : "--token-file");
     const Result<Datacenter> source_dc =
         arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->settings.name : "");
     RETURN_IF_ERROR(source_dc.status());
@@ -115,7 +115,7 @@ class ConsulImporter final : public PreparedImport {
  private:
   Result<Datacenter> OpenServers() {
     RETURN_IF_ERROR(from_.Open(arguments_.from));
-    Result<Datacenter> datacenter = InspectDatacenter(from_, "--from-token-file");
+    Result<Datacenter> datacenter = InspectDatacenter(from_, is_prepared_ ? "CONSUL_HTTP_TOKEN" : "--from-token-file");
     RETURN_IF_ERROR(WithPrefix("Consul", datacenter.status()));
     source_ = std::make_unique<Source>(from_, datacenter->settings.has_acls);
     return datacenter;

@@ -33,6 +33,7 @@ constexpr auto kPatienceWithoutLeader = 10s;  // Consul may have no quorum meanw
 constexpr auto kPatienceWithLeader = 60s;
 constexpr auto kPatienceForLastServers = 30s;
 constexpr auto kPatienceForNews = 3s;
+constexpr int kQuietFailuresMax = 2;
 
 struct ConsulCluster {
   LocalConsul local;
@@ -99,7 +100,7 @@ ConsulConfig MakePreparedConfig(ConsulConfig config, const ConsulCluster& cluste
   config.pid_file.clear();
   config.warnings.clear();
   config.log = {};
-  config.log.level = LogLevel::kWarn;
+  config.log.level = LogLevel::kError;
   config.audit = false;
   return config;
 }
@@ -203,7 +204,8 @@ class Preparation {
     Result<std::unique_ptr<PreparedImport>> import = PreparedImport::Open(context_.import);
     const Status copied = import.ok() ? (*import)->CopyAll() : import.status();
     if (!copied.ok()) {
-      Print("Cannot copy yet: " + copied.message() + ".");
+      // The first attempts may come before the members are ready.
+      if (++failed_copies_ > kQuietFailuresMax) Print("Cannot copy yet: " + copied.message() + ".");
       return std::this_thread::sleep_for(1s);
     }
     import_ = *std::move(import);
@@ -214,7 +216,8 @@ class Preparation {
     std::vector<ServerStatus> members = MembersAmong(context_.finder.last_round().servers);
     members.push_back(context_.finder.self());
     const auto leader = std::ranges::find(members, Phase::kCopying, &ServerStatus::preparation);
-    if (members.size() <= others_.size()) return Print("Waiting for `consul prepare` on the other servers.");
+    if (members.size() <= others_.size())
+      return Print("Waiting for `consul prepare` on the other servers" + context_.finder.last_round().failures + ".");
     if (leader == members.end()) return;
 
     if (others_.empty() && copied_files_.empty()) return;
@@ -291,6 +294,7 @@ class Preparation {
   LeaderWatch watch_;
   std::unique_ptr<PreparedImport> import_;
   std::uint64_t copied_term_ = 0;
+  int failed_copies_ = 0;
   // A single server cannot be read after its restart. These describe it as of the last complete copy.
   std::string copied_files_;
   std::uint64_t copied_index_ = 0;
