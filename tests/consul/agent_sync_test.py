@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests that `quorate agent` owns its node: its identity, anti-entropy, outages, and the files that it stores."""
 import json
+import os
 import shutil
 import signal
 import subprocess
@@ -264,6 +265,37 @@ def format_2_is_read_with_or_without_checksums():
                 same('"report":{"status":"warning","output":"c2xvdw=="' in (agent.data_dir / "agent.json").read_text(), version != 2)
 
 
+def the_program_that_ran_last_decides_what_the_host_has():
+    for golden, consul_ran_last, expected in (("crc", False, ["gone", "removed", "web"]), ("crc", True, ["db"]), ("mirrored", False, ["db"])):
+        with Quorate() as servers:
+            old = servers.directory / "old"
+            agent = Agent(servers, "--from-dir", old, *NO_TARGETS)
+            (old / "services").mkdir(parents=True)
+            (old / "services/db").write_text(json.dumps({"Service": {"ID": "db", "Service": "db"}}))
+            (old / "node-id").write_text(ID)
+            agent.data_dir.mkdir()
+            shutil.copy(ROOT / f"tests/formats/agent-2-{golden}.json", agent.data_dir / "agent.json")
+            os.utime(agent.data_dir / "agent.json" if consul_ran_last else old / "node-id", (0, 0))
+
+            with agent:
+                wait_for_services(servers.members[0], *expected)
+            same(sorted(json.loads(file.read_text())["Service"]["ID"] for file in (old / "services").iterdir()), expected)
+
+
+def agent_without_consuls_files_believes_a_second_import():
+    with Quorate() as servers:
+        server, agent = servers.members[0], Agent(servers, *OFTEN)
+        with agent:
+            agent.put("agent/service/register", {"ID": "dead", "Name": "web"}).good
+        server.put("catalog/deregister", {"Node": "host"}).good
+        register(server, "host", service={"ID": "live", "Service": "web"}, Check={"CheckID": "serfHealth", "Status": "passing"})
+
+        with agent:
+            wait_for("the agent", lambda: "adopted" in agent.log_text())
+            compared(server)
+            same(list(in_catalog(server)), ["live"])
+
+
 def directories_of_a_server_and_its_agent_at_level_12_are_opened():
     """Version 0.8.0 wrote them. The server has only its log: a restore in parts, a write, a failed restore, and the agent's join."""
     with Quorate(start=False, protocol="raft") as servers:
@@ -349,7 +381,8 @@ if __name__ == "__main__":
          agent_that_never_reached_a_server_serves_but_accepts_nothing, outage_admits_only_verified_tokens_with_their_own_rights,
          directory_of_format_1_adopts_the_entries_in_the_catalog, format_2_is_read_with_or_without_checksums,
          directories_of_a_server_and_its_agent_at_level_12_are_opened, flipped_bit_in_a_stored_file_stops_the_start,
-         agent_leaves_only_on_the_signals_that_it_is_told_to, changes_of_a_token_that_is_denied_after_an_outage_are_undone],
+         agent_leaves_only_on_the_signals_that_it_is_told_to, changes_of_a_token_that_is_denied_after_an_outage_are_undone,
+         the_program_that_ran_last_decides_what_the_host_has, agent_without_consuls_files_believes_a_second_import],
         slow=[agent_of_a_server_owns_all_but_the_entries_of_its_member,
               catalog_tags_win_only_with_tag_override, service_that_was_critical_for_too_long_is_not_restored,
               changes_without_a_quorum_survive_a_restart_and_are_synced, registration_appends_to_the_journal_until_it_outgrows_the_snapshot])

@@ -355,6 +355,7 @@ def a_client_follows_only_a_finished_import_from_servers_that_it_trusts():
         client = fleet.client("client").join(server).start()
         fleet.wait_healthy()
         snapshot = server.get("snapshot").body
+        wait_for("the client to know its server", lambda: (client.data_dir / "consul-servers").read_bytes().count(server.ip.encode()) == 2)
         server.kill()
 
         def start_quorate(**settings):

@@ -115,8 +115,10 @@ class ServerWatch {
     return true;
   }
 
-  // A host that has never been part of a Consul datacenter has nothing to wait for.
+  // A host that has never been part of a Consul datacenter has nothing to wait for. Consul's own list of agents is
+  // complete only up to its last stop.
   bool HasMetOtherAgents() const {
+    if (!file_.contents().servers.empty()) return true;
     std::ifstream members(config_.data_dir + "/" + kConsulGossipFile);
     for (std::string line; std::getline(members, line);) {
       if (line.starts_with("alive: ") && !line.starts_with("alive: " + config_.agent.node + " ")) return true;
