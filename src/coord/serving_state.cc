@@ -26,7 +26,7 @@ constexpr auto kServingRules = std::to_array<ServingRules>({
     // Without the converted data, a member would deny that etcd's keys exist.
     {.state = ServingState::kAwaitsConvertedData,
      .name = "awaits_converted_data",
-     .reason = "this member refuses clients until it has a leader and the data that was converted from etcd",
+     .reason = "this member refuses clients until it has a leader and the data from etcd or ZooKeeper",
      .fix = "Start Quorate on the other members of the etcd cluster",
      .serves_operators = true},
     {.state = ServingState::kServerListConflict,

@@ -174,10 +174,10 @@ class EtcdServer final : public OldServer {
 
   // A directory that etcdutl has restored can have the ids of a running cluster. As a latecomer, it would silently drop
   // the restored data. It has a snapshot file, but no entry of a leader.
-  Status CheckMayJoin(const env::Disk& disk, const LogEnd& chosen) const override {
+  Status CheckMayJoin(const env::Disk& disk, const LogSummary& chosen) const override {
     const Result<std::vector<std::string>> files = disk.List("member/snap");
     const auto is_snapshot = [](const std::string& name) { return name.ends_with(".snap"); };
-    if (etcd_->end().term > 1 || chosen.term <= 1 || !files.ok() || std::ranges::none_of(*files, is_snapshot))
+    if (etcd_->end().term > 1 || chosen.end.term <= 1 || !files.ok() || std::ranges::none_of(*files, is_snapshot))
       return Status::Ok();
     return Status::FailedPrecondition(
         etcd_->path() +

@@ -257,7 +257,7 @@ Result<bool> InPlaceSwitch::Step(env::Disk& disk) {
     if (!contact.state || contact.state->log.owner == state_.log.owner) continue;
     if (contact.state->phase != Phase::kConverted) continue;
     RETURN_IF_ERROR(CheckNothingIsLost(contact.state->accepted.end));
-    RETURN_IF_ERROR(old_server_->CheckMayJoin(disk, contact.state->accepted.end));
+    RETURN_IF_ERROR(old_server_->CheckMayJoin(disk, contact.state->accepted));
     SwitchState next = state_;
     next.phase = Phase::kCommitted;
     RETURN_IF_ERROR(Save(disk, next));

@@ -138,7 +138,7 @@ TEST(LogElectionTest, SavedStateMatchesTheGoldenFileAndEveryPrefixIsRejected) {
   state.accepted = MakeState(1, {2, 300}, {}).log;
   env::ManualExecutor executor;
   env::MemoryDisk disk(executor, 1);
-  const ServeConfig config;
+  ServeConfig config;
   const std::unique_ptr<OldServer> etcd = MakeEtcdServer(config);
   ASSERT_TRUE(SaveSwitchState(disk, state, *etcd).ok());
   std::ifstream golden("tests/formats/switch-1", std::ios::binary);

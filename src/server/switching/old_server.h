@@ -67,8 +67,8 @@ class OldServer {
   virtual Result<Conversion> Convert(const std::string& folder, bool as_new_cluster) const = 0;
   // Shows the states of other members. Returns true if an earlier conversion is outdated by what they say.
   virtual bool LearnFrom(const std::vector<SwitchState>& others) = 0;
-  // Fails if this member must not give up its data for that of the chosen log.
-  virtual Status CheckMayJoin(const env::Disk& disk, const LogEnd& chosen) const = 0;
+  // Fails if this member must not give up its data for that of the chosen log. `chosen` has the current members.
+  virtual Status CheckMayJoin(const env::Disk& disk, const LogSummary& chosen) const = 0;
   virtual std::string DescribeRecord(store::RecordKey at) const = 0;  // For an entry of the digest.
 };
 

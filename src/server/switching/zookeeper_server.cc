@@ -22,6 +22,9 @@ namespace {
 using zookeeper_file::Image;
 using zookeeper_file::ServerFiles;
 
+// The last zxid becomes an index of the log, and Paxos installs no snapshot beyond index 2^61.
+constexpr std::uint64_t kSwitchedEpochLimit = std::uint64_t{1} << 28;
+
 std::vector<zookeeper::ServerId> VoterIdsOf(const zookeeper::ServerLines& lines) {
   std::vector<zookeeper::ServerId> ids;
   for (const auto& [id, line] : lines) {
@@ -144,7 +147,13 @@ class ZooKeeperServer final : public OldServer {
     return false;
   }
 
-  Status CheckMayJoin(const env::Disk&, const LogEnd&) const override { return Status::Ok(); }
+  // The chosen log's zoo.cfg may lack this server, or the ensemble may have removed it since.
+  Status CheckMayJoin(const env::Disk&, const LogSummary& chosen) const override {
+    if (chosen.membership.Find(MemberIdOf(OwnId())) != nullptr) return Status::Ok();
+    return Status::FailedPrecondition("the ensemble has switched, and this server is not among its members. " +
+                                      Describe().rejoin_advice);
+  }
+
   std::string DescribeRecord(store::RecordKey) const override { return {}; }
 
  private:
@@ -167,6 +176,8 @@ class ZooKeeperServer final : public OldServer {
 
     // ZooKeeper does not store what is committed. But a leader proposes only after a majority has entered its epoch.
     const auto epoch_with_writes = static_cast<std::uint64_t>(files_.last_zxid >> zookeeper_file::kCounterBits);
+    if (epoch_with_writes >= kSwitchedEpochLimit)
+      return Status::OutOfRange(data_dir_ + ": its epoch is 2^28 or more, so it needs quorate import zookeeper");
     return Log{ZooKeeperSwitchId(config_), Summary(), {epoch_with_writes, 0}};
   }
 
