@@ -66,6 +66,25 @@ def dry_run_works_beside_a_busy_etcd():
         assert load.is_alive()
 
 
+def dry_run_names_the_leases_that_the_pause_puts_at_risk():
+    with Hosts(1) as hosts:
+        host = hosts.members[0]
+        host.call("lease/grant", TTL=3600)
+
+        # On a busy machine, the lease may expire before etcd is killed.
+        def has_short_lease():
+            host.call("lease/grant", TTL=2, ID=0x694d)
+            host.stop()
+            status, output = dry_run(host)
+            assert status == 0, output
+            if "of 2\n" in output:
+                return output
+            host.start().keys()
+            return None
+        output = wait_for("a directory with both leases", has_short_lease)
+        assert output.endswith("at risk: 1 of 2\n  lease 000000000000694d, which lasts 2 s\n"), output
+
+
 def full_disk_is_found_first_and_the_stated_space_suffices():
     with Hosts(1, start=False) as hosts, small_disk(host := hosts.members[0]):
         host.start().keys()
@@ -177,7 +196,8 @@ def keys_of_the_version_2_api_are_not_dropped_silently():
 
 
 if __name__ == "__main__":
-    run([dry_run_works_beside_a_busy_etcd, full_disk_is_found_first_and_the_stated_space_suffices,
+    run([dry_run_works_beside_a_busy_etcd, dry_run_names_the_leases_that_the_pause_puts_at_risk,
+         full_disk_is_found_first_and_the_stated_space_suffices,
          unusable_flags_and_a_logged_corruption_alarm_are_found_first,
          different_values_stop_the_switch_until_a_member_is_trusted, member_with_a_damaged_record_locks_nobody_out_and_joins_later,
          keys_of_the_version_2_api_are_not_dropped_silently],

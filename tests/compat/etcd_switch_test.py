@@ -248,7 +248,7 @@ def first_member_with_stale_flags_waits_and_can_go_back():
         assert set(first.keys()) == {"a", "b"}
         first.stop()
         (first.data_dir / "cluster").unlink()
-        first.switch().refuses(f"that was --initial-cluster n1={first.peer_url},n2={hosts.members[1].peer_url}")
+        first.switch().refuses(f"the voters were --initial-cluster n1={first.peer_url},n2={hosts.members[1].peer_url}")
 
 
 def no_member_answers_before_it_has_the_converted_data():

@@ -24,6 +24,8 @@ quorate_labelled_test(zookeeper.recovery matrix raft ${Python3_EXECUTABLE} ${CMA
 quorate_process_test(zookeeper.znode znode_test.py)
 quorate_protocol_command(zookeeper.import raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py)
 quorate_labelled_test(zookeeper.import_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/import_test.py --slow)
+quorate_protocol_command(zookeeper.in_place raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/in_place_test.py)
+quorate_labelled_test(zookeeper.in_place_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/in_place_test.py --slow)
 quorate_protocol_command(zookeeper.export raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/export_test.py)
 quorate_labelled_test(zookeeper.export_slow matrix raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/export_test.py --slow)
 set_tests_properties(zookeeper.sessions PROPERTIES COST 100)  # Starts the longest test first.

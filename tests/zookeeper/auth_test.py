@@ -2,8 +2,10 @@
 """Tests SASL, Kerberos, client TLS and peer TLS, configured with ZooKeeper's settings and used by ZooKeeper's clients."""
 import contextlib
 import hashlib
+import itertools
 import logging
 import re
+import shutil
 import ssl
 import subprocess
 
@@ -33,6 +35,10 @@ Server {{
 }};
 '''
 MINE = [(zk.ALL, "auth", "")]
+
+
+def quorum_jaas(user="zoo", password=PASSWORD, admitted=f'user_zoo="{PASSWORD}"'):
+    return f'QuorumLearner {{ {DIGEST} username="{user}" password="{password}"; }};\nQuorumServer {{ {DIGEST} {admitted}; }};'
 
 
 def unstarted(size=1):
@@ -239,7 +245,121 @@ def key_stores_of_each_format_are_loaded_and_reloaded():
         for store in (jks, pem, stores.pkcs12("new")):
             refused(servers, {**servers.settings, "ssl.keyStore.location": store, "ssl.keyStore.passwordPath": "", "ssl.keyStore.password": "no"},
                     "the password")
-        refused(servers, {**servers.settings, "ssl.keyStore.location": stores.pkcs12("old", "-legacy")}, "keytool -importkeystore")
+
+
+@quorate_only
+def pkcs12_store_with_rc2_is_read_but_no_other_old_cipher_is():
+    with unstarted() as servers:
+        stores, address = start_tls(servers)
+        bob, trusted = stores.wrap(stores.pem("bob")), servers.directory / "trusted.p12"
+        run_checked("openssl", "pkcs12", "-export", "-legacy", "-nokeys", "-in", stores.file, "-out", trusted, "-passout", f"pass:{PASSWORD}")
+        restart(servers, {"ssl.trustStore.location": trusted, "ssl.trustStore.password": PASSWORD})
+        for name, how in (("rc2-40", []), ("rc2-128", ["-certpbe", "PBE-SHA1-RC2-128"])):
+            servers.settings["ssl.keyStore.location"].write_bytes(stores.pkcs12(name, "-legacy", *how).read_bytes())
+            same(secure(address, bob).socket.getpeercert()["subject"], ((("commonName", name),),))
+
+        old, damaged, pem = stores.pkcs12("old", "-legacy"), servers.directory / "damaged.p12", servers.directory / "rc2.pem"
+        content = bytearray(old.read_bytes())
+        content[300] ^= 1
+        damaged.write_bytes(content)
+        run_checked("openssl", "pkcs8", "-topk8", "-provider", "legacy", "-provider", "default", "-v1", "PBE-SHA1-RC2-40", "-in", stores.pem("key"),
+                    "-passout", f"pass:{PASSWORD}", "-out", pem)
+        pem.write_text(pem.read_text() + stores.file.read_text())
+        for store, password, words in ((old, "no", "the password"), (damaged, PASSWORD, "the password"), (pem, PASSWORD, "no private key"),
+                                       (stores.pkcs12("rc4", "-legacy", "-certpbe", "PBE-SHA1-RC4-128"), PASSWORD, "keytool -importkeystore"),
+                                       (stores.pkcs12("key", "-legacy", "-keypbe", "PBE-SHA1-RC2-40"), PASSWORD, "keytool -importkeystore")):
+            refused(servers, {**servers.settings, "ssl.keyStore.location": store, "ssl.keyStore.password": password}, words)
+
+
+@quorate_only
+def only_a_server_with_an_admitted_quorum_password_joins():
+    admitted = f'user_zoo="{PASSWORD}" user_two="other"'
+    with unstarted(3) as servers:
+        first, second, third = servers.members
+
+        def start(member, *login):
+            jaas = write_file(servers, f"{member.name}.conf", quorum_jaas(*login, admitted))
+            member.start("--zookeeper", f"quorum.auth.enableSasl=true,quorum.auth.serverRequireSasl=true,{JAAS}={jaas}")
+
+        start(first, "zoo", PASSWORD)
+        start(second, "two", "other")
+        first.connect().ok(zk.create("/kept"))
+        # Servers of different versions must derive the same key.
+        host, port = first.peer.split(":")
+        key = subprocess.check_output(["openssl", "x509", "-noout", "-pubkey"], input=ssl.get_server_certificate((host, int(port))), text=True)
+        same("".join(key.splitlines()[1:-1]), "MCowBQYDK2VwAyEAeGi1s5+8f4vo2XVOZUQYYyyN5DOoUMBvAszGX944WYw=")
+
+        for login in (("zoo", "guess"), ("two", PASSWORD), None):
+            if login:
+                start(third, *login)
+            else:
+                third.start()
+            wait_for("the refusal", lambda: re.search("TLS|certificate", third.log_text().partition("is serving")[2]))
+            same(third.metric("etcd_server_has_leader"), 0)
+            third.kill()
+            third.log.unlink()
+            shutil.rmtree(third.data_dir)
+        start(third, "zoo", PASSWORD)
+        same(third.connect().current(zk.exists("/kept")).error, zk.Error.OK)
+        assert all(PASSWORD not in member.log_text() for member in servers.members)
+
+
+@quorate_only
+def quorum_auth_needs_a_digest_login_and_its_users():
+    with unstarted() as servers:
+        enabled, stores = {"quorum.auth.enableSasl": True, JAAS: servers.directory / "jaas.conf"}, KeyStores(servers.directory, "ca")
+        for text, words in ((f"QuorumLearner {{ {KERBEROS.format('a', 'b')} }};", "with Kerberos"), (USERS, "the section QuorumLearner"),
+                            (quorum_jaas().splitlines()[0], "the section QuorumServer"), (quorum_jaas(admitted=""), "has no user_NAME"),
+                            (quorum_jaas().replace("password=", "word="), "a username and a password")):
+            write_file(servers, "jaas.conf", text)
+            refused(servers, enabled, words)
+
+        write_file(servers, "jaas.conf", quorum_jaas().replace("Quorum", "My"))
+        enabled |= {"quorum.auth.learner.saslLoginContext": "MyLearner", "quorum.auth.server.saslLoginContext": "MyServer"}
+        tls = {"sslQuorum": True, "ssl.quorum.keyStore.location": stores.pem("peer"), "ssl.quorum.trustStore.location": stores.file}
+        for more, words in (({}, ""), (tls, "quorum.auth has no effect"), ({**tls, "ssl.quorum.hostnameVerification": False}, "are not used")):
+            assert words in check_config(servers, {**enabled, **more}, 0)
+
+
+@quorate_only
+def unified_peer_port_lets_servers_turn_on_tls_one_at_a_time():
+    with unstarted(3) as servers:
+        stores = KeyStores(servers.directory, "ca")
+        servers.settings |= {"ssl.quorum.keyStore.location": stores.pem("peer"), "ssl.quorum.trustStore.location": stores.file}
+        steps = ["sslQuorum=false", "portUnification=true", "portUnification=true,sslQuorum=true", "sslQuorum=true"]
+        first, second, _ = servers.members
+        first.start("--zookeeper", steps[0])
+        for number, (old, new) in enumerate(itertools.pairwise(steps)):
+            # The third server is down, so a write needs the link between two servers that are at different steps.
+            if second.process:
+                second.kill()
+            second.start("--zookeeper", new)
+            wait_for(f"a write between {old} and {new}", lambda: second.connect().call(zk.create(f"/{number}")))
+            first.kill()
+            first.start("--zookeeper", new)
+
+        done = subprocess.run([cluster.QUORATE, "serve", "--check-config", "--require-auth", "--data-dir", servers.directory / "unused",
+                               "--zookeeper", "portUnification=true"], capture_output=True, text=True, timeout=PATIENCE_SECONDS)
+        assert done.returncode == 2 and "portUnification admits members without TLS" in done.stderr, done
+
+
+@quorate_only
+def server_with_a_unified_peer_port_joins_servers_without_tls():
+    with ensemble(2, {"maxSessionTimeout": 120_000}) as servers:
+        stores, joiner = KeyStores(servers.directory, "ca"), servers.server(servers, 2)
+        servers.etcdctl("member", "add", joiner.name, "--learner", f"--peer-urls=http://{joiner.peer}")
+        servers.members.append(joiner)
+        joiner.start("--join", "--zookeeper",
+                     f"portUnification=true,ssl.quorum.keyStore.location={stores.pem('peer')},ssl.quorum.trustStore.location={stores.file}")
+        joiner.connect().ok(zk.create("/joined"))
+
+
+def java_properties_in_a_jaas_file_are_expanded():
+    with unstarted() as servers:
+        jaas = write_file(servers, "jaas.conf", f'Server {{ {DIGEST} user_bob="${{zookeeper.superUser}}${{/}}x" user_ann="${{{{a}}}}"; }};')
+        restart(servers, {**SASL, JAAS: jaas, "superUser": "root"})
+        for user, password in (("bob", "root/x"), ("ann", "${{a}}")):
+            same(ids(log_in(servers, digest_md5(user, password))), {"sasl": user})
 
 
 @quorate_only
@@ -280,17 +400,17 @@ def jaas_file_without_a_server_section_leaves_sasl_disabled():
 def unsupported_auth_settings_are_rejected_with_a_reason():
     with unstarted() as servers:
         for key, value, words in (
-                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "members authenticate"),
-                ("ssl.ocsp", True, "revoc"), ("portUnification", True, "either all members"),
+                ("authProvider.2", "com.shop.Ldap", "com.shop.Ldap"), ("quorum.auth.enableSasl", True, "it needs a JAAS file"),
+                ("ssl.ocsp", True, "revoc"), ("quorum.auth.learnerRequireSasl", True, "it needs quorum.auth.enableSasl"),
                 ("ssl.clientAuth", "yes", "must be need"), ("enforce.auth.enabled", True, "it needs"),
-                ("sessionRequireClientSASLAuth", True, "no authProvider"), ("security.auth_to_local", "RULE:[1:$1]", "only the rule"),
+                ("sessionRequireClientSASLAuth", True, "no authProvider"), ("security.auth_to_local", "RULE:[1:$2]", "this is no valid rule"),
                 ("secureClientPort", 2281, "it needs ssl.keyStore"), ("sslQuorum", True, "it needs ssl.quorum.keyStore")):
             refused(servers, {key: value}, f"{key}: {words}")
         refused(servers, {"secureClientPort": 2281, "ssl.keyStore.location": "a.pem"}, "it needs ssl.trustStore")
         refused(servers, {**SASL, "sessionRequireClientSASLAuth": True}, "set this to the JAAS file")
         for options, words in ((f'user_a="{PASSWORD};', ":2: a quote"), (f"user_a=“{PASSWORD}”;", ":2: expected a value in straight"),
                                (f'user_a="a";\nuser_b="{PASSWORD}";', ":3: an option without"), (f"user_a=a#{PASSWORD}", ":2: expected"),
-                               ('user_a="${a}";', ":2: Java properties"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
+                               ('user_a="${a}";', ":2: the Java property"), ('username="a";', " has no user_"), ("/*", ":2: a comment")):
             refused(servers, {JAAS: write_file(servers, "jaas.conf", f"Server {{ {DIGEST}\n{options}\n}};")}, f"jaas.conf{words}")
         refused(servers, {JAAS: write_file(servers, "jaas.conf", USERS), "sasl.serverconfig": "Other"}, "has no section Other")
 
@@ -329,6 +449,11 @@ def kerberos_principal_becomes_the_client_identity():
         for host, whole_realm, name in ((True, False, "hbase@SHOP.TEST"), (False, True, "hbase/node1"), (True, True, "hbase")):
             restart(servers, {"kerberos.removeHostFromPrincipal": host, "kerberos.removeRealmFromPrincipal": whole_realm})
             same(ids(log_in(servers, ticket())), {"sasl": name})
+        for rules, name in (("RULE:[2:$1@$0](hbase@SHOP.TEST)s/@.*/-user/DEFAULT", "hbase-user"), ("RULE:[1:$1]s/h/x/ DEFAULT", "hbase"),
+                            ("RULE:[2:$2-$1]s/[ae]/_/g", "nod_1-hb_s_"), ("RULE:[2:$1](other)", user)):
+            restart(servers, {"security.auth_to_local": rules})
+            same((rules, ids(log_in(servers, ticket()))), (rules, {"sasl": name}))
+        del servers.settings["security.auth_to_local"]
         if REAL:
             return
         restart(servers, {"java.security.krb5.conf": write_file(servers, "far.conf", "[libdefaults]\ndefault_realm = FAR.TEST\n"),
@@ -344,5 +469,8 @@ if __name__ == "__main__":
          x509_client_identities_are_formatted_as_in_java, java_client_authenticates_with_sasl_over_tls,
          unified_port_accepts_tls_and_plaintext_with_optional_certificates,
          key_stores_of_each_format_are_loaded_and_reloaded, peer_certificate_must_name_the_host_of_the_peer,
-         unsupported_auth_settings_are_rejected_with_a_reason],
-        slow=[peer_tls_works_with_the_key_stores_of_the_zookeeper_manual, kerberos_principal_becomes_the_client_identity])
+         unsupported_auth_settings_are_rejected_with_a_reason, pkcs12_store_with_rc2_is_read_but_no_other_old_cipher_is,
+         only_a_server_with_an_admitted_quorum_password_joins, quorum_auth_needs_a_digest_login_and_its_users,
+         server_with_a_unified_peer_port_joins_servers_without_tls, java_properties_in_a_jaas_file_are_expanded],
+        slow=[peer_tls_works_with_the_key_stores_of_the_zookeeper_manual, kerberos_principal_becomes_the_client_identity,
+              unified_peer_port_lets_servers_turn_on_tls_one_at_a_time])

@@ -16,6 +16,7 @@ from credentials import PASSWORD, KeyStores
 
 SCRIPTS = ROOT / "packaging/zookeeper"
 LOCAL = "clientPortAddress=127.0.0.1\nadmin.enableServer=false\n"
+QUORUM_LOGIN = {"ZOO_QUORUM_LEARNER_USER": "zoo", "ZOO_QUORUM_LEARNER_PASSWORD": 'a"\\b'}
 
 
 class Host:
@@ -186,6 +187,26 @@ def variables_of_bitnamis_image_turn_on_sasl_and_protect_the_root():
                 same(host.connect().call(zk.create("/anonymous")).error, zk.Error.NO_AUTH if created_with_auth else zk.Error.OK)
 
 
+def variables_of_bitnamis_image_protect_the_peer_links_with_a_password():
+    with new_host() as a, new_host() as b, contextlib.ExitStack() as stack:
+        peers = [f"127.0.0.1:{port}" for port in free_ports(2)]
+        for number, host in enumerate((a, b), 1):
+            config = host.configure(ZOO_SERVER_ID=number, ZOO_SERVERS=",".join(f"{peer}:3888" for peer in peers), ZOO_PORT_NUMBER=host.port,
+                                    ZOO_ENABLE_ADMIN_SERVER="no", ZOO_CFG_clientPortAddress="127.0.0.1", ZOO_ENABLE_QUORUM_AUTH="yes", **QUORUM_LOGIN,
+                                    ZOO_QUORUM_SERVER_USERS="old,zoo", ZOO_QUORUM_SERVER_PASSWORDS='x,a"\\b')
+            stack.enter_context(host.serving(config))
+        a.connect().ok(zk.create("/anonymous"))
+        members = a.run("quorate", "member", "list", "--data-dir", a.folder / "bitnami/zookeeper/data")
+        assert all(f"https://{peer}" in members for peer in peers), members
+
+
+def jaas_file_takes_properties_from_the_jvm_flags():
+    with new_host() as host:
+        jaas = host.write("conf/jaas.conf", f'Server {{ {DIGEST} user_bob="${{bob.password}}"; }};')
+        with host.serving(host.zoo_cfg(), KAFKA_OPTS=f"-D{JAAS}={jaas} -Dbob.password=old", JVMFLAGS=f"-Dbob.password={PASSWORD}"):
+            same(ids(log_in(host, digest_md5("bob"))), {"sasl": "bob"})
+
+
 def bad_variables_are_refused_before_a_file_is_written():
     cases = [("ZOO_TICK_TIME contains a line break", {"ZOO_TICK_TIME": "2000\nskipACL=yes"}),
              ("ZOOKEEPER_SERVERS contains a line break", {"ZOOKEEPER_CLIENT_PORT": 1, "ZOOKEEPER_SERVER_ID": 1, "ZOOKEEPER_SERVERS": "a\rb=c"}),
@@ -195,7 +216,8 @@ def bad_variables_are_refused_before_a_file_is_written():
              ("as many ZOO_SERVER_PASSWORDS", {"ZOO_ENABLE_AUTH": "yes", "ZOO_SERVER_USERS": "a,b", "ZOO_SERVER_PASSWORDS": "c"}),
              ("ZOO_ENABLE_AUTH_FILE: missing cannot be read", {"ZOO_ENABLE_AUTH_FILE": "missing"}),
              ("ZOO_ENABLE_AUTH must be on", {"ALLOW_ANONYMOUS_LOGIN": "no"}),
-             ("use ZOO_TLS_QUORUM_ENABLE", {"ZOO_ENABLE_QUORUM_AUTH": "yes"}),
+             ("needs ZOO_QUORUM_LEARNER_USER", {"ZOO_ENABLE_QUORUM_AUTH": "yes"}),
+             ("as many ZOO_QUORUM_SERVER_PASSWORDS", {"ZOO_ENABLE_QUORUM_AUTH": "yes", **QUORUM_LOGIN}),
              ("ZOO_IMAGE must be", {"ZOO_IMAGE": "other"})]
     with new_host() as host:
         for message, variables in cases:
@@ -207,4 +229,5 @@ if __name__ == "__main__":
     run([jvm_flags_have_the_precedence_that_they_have_in_zookeeper, zkserver_starts_probes_and_stops_a_server_with_sasl_from_java_env,
          status_reaches_a_server_that_has_only_a_tls_port, variables_of_the_official_image_form_an_ensemble,
          mounted_files_and_existing_data_override_the_variables, variables_of_confluents_image_are_translated,
-         variables_of_bitnamis_image_turn_on_sasl_and_protect_the_root, bad_variables_are_refused_before_a_file_is_written])
+         variables_of_bitnamis_image_turn_on_sasl_and_protect_the_root, bad_variables_are_refused_before_a_file_is_written,
+         variables_of_bitnamis_image_protect_the_peer_links_with_a_password, jaas_file_takes_properties_from_the_jvm_flags])

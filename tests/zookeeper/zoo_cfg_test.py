@@ -164,8 +164,10 @@ def existing_zookeeper_data_is_reported_and_left_unchanged():
         old = member.data_dir / "version-2"
         old.mkdir(parents=True)
         (old / "log.1").write_text("ZKLG")
-        same(member.start().process.wait(PATIENCE_SECONDS), 2)
+        same(member.start("--initial-cluster", f"n1={member.peer}").process.wait(PATIENCE_SECONDS), 2)
         assert "awaitImport=true" in member.log_text() and not (member.data_dir / "quorate").exists()
+        same(member.start().process.wait(PATIENCE_SECONDS), 2)
+        assert "has no snapshot. Nothing was changed" in member.log_text() and not (member.data_dir / "quorate/cluster").exists()
         member.start("--zookeeper", "awaitImport=false").connect().ok(zk.create("/kept"))
         member.kill()
         same(member.start().call(zk.exists("/kept")).error, Error.OK)

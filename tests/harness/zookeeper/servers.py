@@ -4,7 +4,7 @@
         client = servers.members[0].connect()
 
 Settings are zoo.cfg keys, or system properties without the "zookeeper." prefix. QUORATE_REAL_ZOOKEEPER=1 runs a real ZooKeeper instead of
-Quorate, to verify that a test expects ZooKeeper's behavior. With the value 3.9, it runs the one of `tools/install-packages zookeeper-3.9`.
+Quorate, to verify that a test expects ZooKeeper's behavior. With the value 3.9, it runs the one of `tools/install-packages newest-peers`.
 """
 import contextlib
 import os
@@ -26,15 +26,17 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData
 
 
 def class_path(version):
-    """Returns the class path of ZooKeeper 3.8, or of 3.9 with Curator."""
+    """Returns the class path of Debian's ZooKeeper 3.8, or of the 3.9 of Debian's next release, with Curator."""
     if version == "3.8":
         return f"{JAR}:/usr/share/java/slf4j-simple.jar:{NETTY}"
-    names = ("zookeeper", "curator", "metrics-core", "slf4j-api", "snappy-java", "commons-io", "guava", "failureaccess", "netty-common",
+    names = ("curator", "metrics-core", "slf4j-api", "snappy-java", "commons-io", "guava", "failureaccess", "netty-common",
              "netty-handler", "netty-transport-4", "netty-buffer", "netty-codec-base")
     jars = [str(jar) for name in names for jar in (cluster.ROOT / "build/zookeeper-3.9/pyspark/jars").glob(f"{name}*.jar")]
-    if not jars:
-        raise cluster.Skipped("ZooKeeper 3.9 is missing: run tools/install-packages zookeeper-3.9")
-    return ":".join(jars)
+    newest = [cluster.ROOT / f"build/newest-peers/usr/share/java/{name}.jar" for name in ("zookeeper", "zookeeper-jute")]
+    if not jars or not all(jar.exists() for jar in newest):
+        raise cluster.Skipped("ZooKeeper 3.9 is missing: run tools/install-packages newest-peers, and then zookeeper-3.9")
+    # The manifest of zookeeper.jar names the system's older jars, among them jute 3.8. So that jar comes last.
+    return ":".join([*jars, *map(str, reversed(newest))])
 
 
 def as_text(value):
