@@ -147,7 +147,7 @@ class Agent {
   Status Start() {
     // Consul's files and its configuration together have all entries of the node.
     const bool has_configuration = arguments_.files || !arguments_.definitions.empty();
-    if (config_.follows_consul) state_.header.adopting = !has_configuration;
+    if (config_.follows_consul && !has_configuration) state_.header.adopting = true;
     if (!config_.follows_consul && state_.is_new() && arguments_.adopts_entries) state_.header.adopting = true;
     if (arguments_.embedding) state_.header.address = config_.node.address;
     if (arguments_.acls_disabled && state_.is_new()) state_.header.acls_disabled = true;

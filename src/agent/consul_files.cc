@@ -133,7 +133,9 @@ Status ConsulFiles::ReadEntries(const char* folder, const AgentState& state, Ent
     const bool is_check = folder == std::string_view(kChecksFolder);
     LocalEntry entry;
     if (const std::string token = stored["Token"].Text(); !token.empty()) entry.token = token;
-    if (is_check) {
+    if (!stored.status().ok()) {
+      has_damaged_file_ = true;
+    } else if (is_check) {
       ReadStoredCheck(stored.root(), file, &entry);
     } else {
       entry.service = frontend::consul::ParseService(stored["Service"]);
@@ -157,9 +159,12 @@ Status ConsulFiles::ReadEntries(const char* folder, const AgentState& state, Ent
 }
 
 void ConsulFiles::ReplaceEntries(Entries entries, AgentState& state) {
+  // A damaged file may be that of a failing check, which the journal or the catalog still has.
+  if (has_damaged_file_ && options_.consul_ran_last) state.header.adopting = true;
   std::vector<EntryKey> gone;
   for (const auto& [key, entry] : state.entries()) {
-    const bool has_no_file = entry.from_file || ((entry.removed || entry.foreign) && !options_.consul_ran_last);
+    const bool has_no_file =
+        entry.from_file || ((entry.removed || entry.foreign || has_damaged_file_) && !options_.consul_ran_last);
     if (!has_no_file && !entries.contains(key)) gone.push_back(key);
   }
   for (const EntryKey& key : gone) state.Erase(key);

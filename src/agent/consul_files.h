@@ -57,6 +57,7 @@ class ConsulFiles final : public StateMirror {
   std::map<EntryKey, StoredFile> files_;
   std::map<EntryKey, std::string> report_paths_;
   std::set<std::string> unsynced_folders_;
+  bool has_damaged_file_ = false;
 };
 
 }  // namespace quorate::cli::consul

@@ -89,6 +89,17 @@ TEST_F(ConsulFilesTest, JournalThatWasWrittenWithoutTheFilesReplacesThem) {
   EXPECT_THAT(StoredServices(), ElementsAre(directory_ + "/" + kWebFile));
 }
 
+TEST_F(ConsulFilesTest, DamagedFileDeregistersNothing) {
+  Restart(Start::kAfterQuorate);
+  RegisterService("web");
+
+  WriteAsConsul(kWebFile, R"({"Serv)");
+  EXPECT_NE(Restart(Start::kAfterQuorate).Find(EntryKey::OfService("web")), nullptr);
+
+  WriteAsConsul(kWebFile, R"({"Serv)");
+  EXPECT_TRUE(Restart(Start::kAfterConsul).header.adopting);
+}
+
 TEST_F(ConsulFilesTest, DeregisteredAndConfiguredServicesHaveNoFile) {
   for (const LocalEntry& entry : {LocalEntry{.removed = true}, LocalEntry{.from_file = true}}) {
     Restart(Start::kAfterQuorate);

@@ -49,14 +49,17 @@ class PackagedHost(Host):
         self.kill(signal.SIGTERM)
         return self.start()
 
-    def prepare(self):
+    def prepare(self, token=None):
         self.preparation_log = self.cluster.directory / f"{self.name}.prepare"
         self.preparation_log.write_text("")
         self.preparing = self.spawn("consul", "prepare", f"-port-offset={self.cluster.port_offset}", log=self.preparation_log,
-                                    token=self.cluster.token or "")
+                                    token=token or self.cluster.token or "")
+
+    def last_advice(self):
+        return ["", *self.preparation_log.read_text().splitlines()][-1]
 
     def wait_until_prepared(self):
-        wait_for(f"{self.name} to be prepared", lambda: "Prepared" in self.preparation_log.read_text() or self.preparing.poll() is not None)
+        wait_for(f"{self.name} to be prepared", lambda: self.last_advice().startswith("Prepared") or self.preparing.poll() is not None)
         assert self.preparing.poll() is None, self.preparation_log.read_text()
 
     def program(self):
@@ -142,11 +145,11 @@ def writing(host, prefix):
     host.delete(f"kv/{prefix}/?recurse").good
 
 
-def prepare(servers):
+def prepare(servers, tokens=()):
     """Returns the servers, with Consul's leader first."""
-    for server in servers:
+    for server, token in itertools.zip_longest(servers, tokens):
         wait_for_voters(server, len(servers))
-        server.prepare()
+        server.prepare(token)
     for server in servers:
         server.wait_until_prepared()
     return sorted(servers, key=lambda server: not server.leads())
@@ -154,8 +157,12 @@ def prepare(servers):
 
 def switch(servers):
     leader, *followers = prepare(servers)
-    for server in followers or [leader]:
+    for server in followers:
         server.restart()
+    finish_switch(servers, leader)
+
+
+def finish_switch(servers, leader):
     for server in servers:
         assert server.preparing.wait(PATIENCE_SECONDS) == 0, server.preparation_log.read_text()
     if leader.process.poll() is not None:  # It ran Consul without the package's program, and the service manager restarts it.
@@ -316,6 +323,35 @@ def a_single_server_switches_and_its_client_follows_both_ways():
 
 
 @needs_consul
+def a_slow_operator_switches_and_no_revoked_token_returns():
+    with Fleet(secure=True) as fleet:
+        servers = fleet.start_consul_servers(3)
+        tokenless = fleet.client("tokenless", acl={"enabled": True, "default_policy": "deny"}).join(servers[0]).start()
+        wait_for("Consul's ACLs", lambda: all(server.get("acl/policies").good for server in servers))
+        tokens = [servers[0].put("acl/token", {"Policies": [{"Name": "global-management"}]}).good for _ in servers]
+        leader, *followers = prepare(servers, [token["SecretID"] for token in tokens])
+        revoked = tokens[servers.index(followers[0])]
+        leader.delete(f"acl/token/{revoked['AccessorID']}").good
+
+        leader.put("config", {"Kind": "service-defaults", "Name": "web", "Protocol": "http"}).good
+        wait_for("the warning", lambda: all(server.last_advice().startswith("Not ready") for server in servers))
+        leader.delete("config/service-defaults/web").good
+        for server in servers:
+            server.wait_until_prepared()
+
+        followers[0].restart()
+        wait_for_voters(leader, 2)  # Consul removes a server that has stopped.
+        with writing(leader, "load"):
+            followers[1].restart()
+            finish_switch(servers, leader)
+        same(leader.get("acl/tokens", token=revoked["SecretID"]).code, 403)
+        same(len(leader.get("acl/tokens").good), 4)  # With the master token and the anonymous one.
+
+        tokenless.wait_for_program("quorate")
+        go_back(fleet, servers, [tokenless])
+
+
+@needs_consul
 def nothing_but_the_described_restart_switches():
     with Fleet() as fleet:
         servers = fleet.start_consul_servers(3)
@@ -418,5 +454,6 @@ def the_dry_run_objects_only_to_a_mesh_in_use_and_names_short_sessions():
 if __name__ == "__main__":
     run([a_single_server_switches_and_its_client_follows_both_ways, the_agent_refuses_a_server_of_consul,
          the_dry_run_objects_only_to_a_mesh_in_use_and_names_short_sessions],
-        slow=[a_secure_fleet_switches_and_goes_back_twice, nothing_but_the_described_restart_switches,
+        slow=[a_secure_fleet_switches_and_goes_back_twice, a_slow_operator_switches_and_no_revoked_token_returns,
+              nothing_but_the_described_restart_switches,
               a_client_follows_only_a_finished_import_from_servers_that_it_trusts])

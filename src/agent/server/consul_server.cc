@@ -69,6 +69,15 @@ Result<server::ServeConfig> MakeMemberConfig(const ConsulConfig& config, const A
   return member;
 }
 
+// Nobody may write to a prepared member, or bootstrap its ACLs before it has Consul's.
+net::HttpFilter AdmitOnlyImport(net::HttpFilter filter) {
+  return [filter = std::move(filter)](const net::HttpRequest& request, bool encrypted) -> net::HttpFilterResult {
+    if (request.target == kServerStatusPath || request.target == "/v1/quorate/import")
+      return filter(request, encrypted);
+    return {net::HttpResponse{.status = 403, .body = "This member is being prepared for a switch.\n"}};
+  };
+}
+
 // An import and a restore both raise the floor of the indexes.
 bool HasFinishedImport(const coord::consul::Store& store) {
   return store.Find<coord::consul::TopicMark>("") != nullptr &&
@@ -109,7 +118,7 @@ class ConsulServer {
     EmbeddedAgent agent;
     std::jthread companion_thread;
     if (companion) {
-      consul_locked_out_ = true;  // The directory is not Consul's.
+      is_prepared_ = true;
       companion_thread = std::jthread([this, &companion](const std::stop_token& stop) {
         companion(stop, finder_, context_.security);
         companion_exited_ = true;
@@ -186,7 +195,7 @@ class ConsulServer {
     AppendTcpAddresses(agent.listen_https, &settings.agent_https);
     settings.agent_tls = agent.https;
     AppendTcpAddresses(agent.listen_dns, &settings.agent_dns);
-    settings.filter = lan_port_.filter();
+    settings.filter = is_prepared_ ? AdmitOnlyImport(lan_port_.filter()) : lan_port_.filter();
     settings.before_listen = [this] { lan_port_.Release(); };
     server::ServeConfig member = context_.member;
     member.consul = std::make_shared<const server::consul::Settings>(std::move(settings));
@@ -280,7 +289,7 @@ class ConsulServer {
 
       for (const server::JoinRequest& request : node.events().refused_joins) autopilot.Admit(*host, request);
       autopilot.Tick(*host);
-      if (!consul_locked_out_) LockOutConsul(host->machine().consul().store());
+      if (!consul_locked_out_ && !is_prepared_) LockOutConsul(host->machine().consul().store());
       PublishMembership(*host);
     }
     *dismissed = node.lifecycle().exit() == server::NodeExit::kDismissed;
@@ -320,7 +329,8 @@ class ConsulServer {
     const std::vector<server::Member> members = server::AddressesOf(host.backend().members());
     finder_.EditSelf([&](ServerStatus& self) {
       self.member_id = view.self.value;
-      self.imported = view.leader && HasFinishedImport(host.machine().consul().store());
+      self.has_leader = static_cast<bool>(view.leader);
+      self.imported = self.has_leader && HasFinishedImport(host.machine().consul().store());
       self.peers.clear();
       for (const server::Member& member : members) self.peers.push_back(member.peer);
     });
@@ -357,6 +367,7 @@ class ConsulServer {
   const ConsulConfig& config_;
   bool stopping_ = false;
   bool consul_locked_out_ = false;
+  bool is_prepared_ = false;
   std::atomic<bool> companion_exited_ = false;
   env::PosixClock clock_;
   env::OsRandom random_;

@@ -45,6 +45,7 @@ struct ServerStatus {
     kWaiting,    // Its Consul was stopped for the switch, and does not start while this member runs.
     kFinishing,  // Its Consul has led until the quorum was lost, and the last changes are being copied.
     kSwitched,   // It knows that the import has finished.
+    kFailed,     // It could not finish the import.
   };
 
   Founder self;
@@ -57,6 +58,7 @@ struct ServerStatus {
   std::vector<env::HostPort> peers = {};    // The peer addresses in a member's table.
   std::uint64_t member_id = 0;              // Zero until the member runs.
   bool imported = false;                    // The member has a leader, and the data of a finished import.
+  bool has_leader = false;                  // Not sent to others.
   Preparation preparation = Preparation::kIdle;
 };
 

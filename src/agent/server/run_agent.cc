@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -100,6 +101,7 @@ Status RunClient(const ConsulConfig& config, DiscoveryFile& file) {
 
 Status RunConsulAgent(const ConsulConfig& given, const ServerCompanion& companion) {
   server::SetUpSignalsIfPid1();
+  std::signal(SIGUSR1, [](int) {});  // It makes Consul print its metrics, so it must not end the agent.
   RETURN_IF_ERROR(SetUpLog(given.log));
   for (const std::string& warning : given.warnings) LogWarn(warning);
   ConsulConfig config = given;
@@ -126,7 +128,7 @@ Status RunConsulAgent(const ConsulConfig& given, const ServerCompanion& companio
   config.agent.lan->answers = config.settings.List("serf_lan_allowed_cidrs").empty();
   if (config.server) {
     env::OsRandom random;
-    config.agent.node_secret = frontend::consul::NewUuid(random);
+    if (config.agent.node_secret.empty()) config.agent.node_secret = frontend::consul::NewUuid(random);
     config.member.api.own_agent_secret = config.agent.node_secret;
     ASSIGN_OR_RETURN(config.member.inherited_check_networks, net::ParseNetworks(config.agent.check_networks));
   }

@@ -58,7 +58,7 @@ int RunConsulPrepare(const GoArguments& arguments) {
 
   const Status switched = PrepareServer(*config, {*token, *offset, arguments.IsOn("drop-unsupported")});
   if (!switched.ok()) return FailConsulCommand("Not switched: " + Printable(switched.message()) + ".");
-  PrintLine("Switched. If the service does not run on this host, start it now.");
+  PrintLine("Switched on this host. If the service does not run here, start it now.");
   return 0;
 }
 

@@ -5,6 +5,7 @@
 #include "base/bug.h"
 #include "base/limits/refusals.h"
 #include "base/reason.h"
+#include "base/sha256.h"
 #include "base/time_units.h"
 #include "coord/backend.h"
 #include "coord/consul/acl_condition.h"
@@ -227,7 +228,10 @@ Status Call::RunHandler() {
     return barrier_requested_ || api.leaderless_ns() != 0 ? error : RunAfterBarrier();
   };
   if (const Status admitted = CheckRequiredCredentials(); !admitted.ok()) return refuse(admitted);
-  if (IsFromRoot()) {
+  // `consul prepare` fills the member in its own process. A stored token for that would outlive the switch.
+  const bool is_own_import = route_.path == "/v1/quorate/import" && !options().own_agent_secret.empty() &&
+                             Sha256::Of(request.token) == Sha256::Of(options().own_agent_secret);
+  if (IsFromRoot() || is_own_import) {
     rights_ = api.acl_resolver().full_rights();
   } else if (route_.Is(Route::kOwnNode) && !options().acl.required &&
              HoldsNode(store(), options(), request.node, request.node_secret)) {

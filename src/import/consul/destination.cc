@@ -74,7 +74,8 @@ std::size_t Destination::ClaimExistingRecords() {
   return imported_.size();
 }
 
-void Destination::ClaimAclRecords() {
+void Destination::ClaimAllRecords() {
+  ClaimExistingRecords();
   using enum RecordKind;
   const std::set kinds{kPolicy, kRole, kToken, kAuthMethod, kBindingRule};
   const std::set<RowKey> builtin{{kPolicy, frontend::consul::kManagementPolicy},

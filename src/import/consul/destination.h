@@ -33,7 +33,7 @@ class Destination {
   // Allows later writes to remove the keys, sessions, catalog entries and prepared queries that the cluster already
   // has. Returns the number of such records.
   std::size_t ClaimExistingRecords();
-  void ClaimAclRecords();  // Likewise, except for the built-in ones.
+  void ClaimAllRecords();  // Also claims the ACL records, except for the built-in ones.
   bool IsMember(const std::string& node) const { return members_.contains(coord::consul::Lower(node)); }
 
   // Sends the differences between `desired` and the cluster's known records, and raises the cluster's index to `index`.

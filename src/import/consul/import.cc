@@ -81,14 +81,14 @@ class ConsulImporter final : public PreparedImport {
   Status Prepare() {
     RETURN_IF_ERROR(to_.Open(arguments_.to));
     if (arguments_.finish) return Status::Ok();
-    const Result<Datacenter> target_dc = InspectDatacenter(to_, is_prepared_ ? "CONSUL_HTTP_TOKEN" : "--token-file");
+    if (is_prepared_) return OpenServers().status();  // The members have Consul's own settings.
+    const Result<Datacenter> target_dc = InspectDatacenter(to_, "--token-file");
     const Result<Datacenter> source_dc =
         arguments_.snapshot.empty() ? OpenServers() : OpenSnapshot(target_dc.ok() ? target_dc->settings.name : "");
     RETURN_IF_ERROR(source_dc.status());
     RETURN_IF_ERROR(WithPrefix("the cluster", target_dc.ok() ? destination_.Read() : target_dc.status()));
     RETURN_IF_ERROR(api::migration::CheckDestination(source_dc->settings, target_dc->settings));
-    if (is_prepared_) destination_.ClaimAclRecords();
-    if (target_dc->has_lan_port && !is_prepared_) rows_of_servers_ = destination_.existing();
+    if (target_dc->has_lan_port) rows_of_servers_ = destination_.existing();
     if (const std::size_t existing = destination_.ClaimExistingRecords(); existing != 0 && !arguments_.replace) {
       return Status::FailedPrecondition("the cluster already has " + std::to_string(existing) +
                                         " keys, sessions or catalog entries; use --replace to discard them");
@@ -97,7 +97,7 @@ class ConsulImporter final : public PreparedImport {
   }
 
   Status Run() {
-    if (arguments_.finish) return MarkFinished();
+    if (arguments_.finish) return FinishAbortedImport();
     RETURN_IF_ERROR(CopyAll());
     if (source_ && !arguments_.once) FollowUntilSwitch();
     RETURN_IF_ERROR(MarkFinished());
@@ -105,14 +105,30 @@ class ConsulImporter final : public PreparedImport {
     return Status::Ok();
   }
 
+  Status CheckNothingIsDropped() override {
+    source_->ReadUnsupportedLists("stale");
+    return RequireNothingDropped();
+  }
+
   Status CopyLastChanges() override {
-    source_->StopAskingLeader();
-    return Switch();
+    source_->set_asks_leader(false);
+    Status switched = Switch();
+    source_->set_asks_leader(true);
+    return switched;
   }
 
   Status MarkFinished() override { return WithPrefix("the cluster", destination_.MarkFinished()); }
 
  private:
+  Status FinishAbortedImport() {
+    RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
+    if (!destination_.existing().contains({api::RecordKind::kNote, api::migration::kUnfinishedImportNote}))
+      return Status::FailedPrecondition("the cluster has no unfinished import");
+    RETURN_IF_ERROR(MarkFinished());
+    PrintNotice("The import is finished, and the agents will follow.");
+    return Status::Ok();
+  }
+
   Result<Datacenter> OpenServers() {
     RETURN_IF_ERROR(from_.Open(arguments_.from));
     Result<Datacenter> datacenter = InspectDatacenter(from_, is_prepared_ ? "CONSUL_HTTP_TOKEN" : "--from-token-file");
@@ -141,6 +157,7 @@ class ConsulImporter final : public PreparedImport {
     RETURN_IF_ERROR(ReadDirectories());
     RETURN_IF_ERROR(RequireNothingDropped());
     RETURN_IF_ERROR(WithPrefix("the cluster", destination_.Read()));
+    if (is_prepared_) destination_.ClaimAllRecords();
     RETURN_IF_ERROR(Write());
     return WithPrefix("the cluster", destination_.Verify(desired_));
   }
@@ -317,7 +334,6 @@ class ConsulImporter final : public PreparedImport {
 }  // namespace
 
 Result<std::unique_ptr<PreparedImport>> PreparedImport::Open(ImportArguments arguments) {
-  arguments.replace = true;
   auto importer = std::make_unique<ConsulImporter>(std::move(arguments), /*is_prepared=*/true);
   RETURN_IF_ERROR(importer->Prepare());
   return std::unique_ptr<PreparedImport>(std::move(importer));

@@ -30,6 +30,7 @@ class PreparedImport {
   virtual Status CopyAll() = 0;
   virtual void SyncChanges() = 0;        // Takes a fraction of a second.
   virtual Status CopyLastChanges() = 0;  // REQUIRES: the server has applied all writes that Consul has acknowledged.
+  virtual Status CheckNothingIsDropped() = 0;  // SyncChanges does not notice data that cannot be kept.
   virtual Status MarkFinished() = 0;
 };
 

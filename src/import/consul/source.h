@@ -30,9 +30,10 @@ class Source {
   // Reads every list again, from the leader if there is one. Returns the name of a list that has changed since the
   // previous read, or an empty string. Changes to services and checks are not reported.
   Result<std::string> ReadAll();
+  void ReadUnsupportedLists(const std::string& consistency);
 
-  // Call it when the server has all writes and can accept no more. A read from the leader would wait for a quorum.
-  void StopAskingLeader() { asks_leader_ = false; }
+  // Turn it off when the server has all writes and can accept no more. A read from the leader would wait for a quorum.
+  void set_asks_leader(bool asks) { asks_leader_ = asks; }
 
   ConvertedRecords records() const;
   coord::consul::Index index() const;              // The highest index seen.
@@ -61,7 +62,6 @@ class Source {
 
   ServerRequest MakeListRequest(const List& list, const std::string& parameters) const;
   Status ReadLists(std::string* changed_list);
-  void ReadUnsupportedLists(const std::string& consistency);
   Result<bool> ApplyListReply(List& list, Result<net::HttpReply> reply, const std::string& consistency);
   Status FetchRecord(const List& list, frontend::consul::Value stub, const std::string& consistency,
                      FetchedRecords* fetched);

@@ -23,6 +23,10 @@ constexpr char kConsulsProgram[] = "consul.distrib";
 constexpr auto kChildPollInterval = std::chrono::milliseconds(50);
 constexpr int kExitCannotExecute = 126, kExitBySignal = 128;
 
+bool IsStopSignal(int number) {
+  return number == SIGTERM || number == SIGINT;
+}
+
 std::vector<char*> PointersTo(std::vector<std::string>& words) {
   std::vector<char*> pointers;
   pointers.reserve(words.size() + 1);
@@ -36,7 +40,7 @@ pid_t ForkBoundChild() {
   const pid_t parent = ::getpid(), child = ::fork();
   if (child != 0) return child;
 
-  for (const int number : {SIGTERM, SIGINT, SIGHUP}) std::signal(number, SIG_DFL);
+  for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) std::signal(number, SIG_DFL);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(EXIT_FAILURE);
   ::closefrom(STDERR_FILENO + 1);
@@ -54,7 +58,7 @@ class GroupSignalWitness {
  public:
   GroupSignalWitness() : pid_(ForkBoundChild()) {
     if (pid_ != 0) return;
-    std::signal(SIGHUP, SIG_IGN);
+    for (const int number : {SIGHUP, SIGUSR1}) std::signal(number, SIG_IGN);
     for (;;) ::pause();
   }
   GroupSignalWitness(const GroupSignalWitness&) = delete;
@@ -95,6 +99,7 @@ Result<ConsulExit> RunConsulAsChild(const std::vector<std::string>& command,
   std::signal(SIGCHLD, SIG_DFL);  // An agent that runs as PID 1 has let the kernel reap its children.
   boost::asio::io_context context;
   boost::asio::signal_set signals(context, SIGTERM, SIGINT, SIGHUP);
+  signals.add(SIGUSR1);
   std::vector<int> received;
   const std::function<void(const boost::system::error_code&, int)> on_signal = [&](const auto& error, int number) {
     if (error) return;
@@ -117,7 +122,7 @@ Result<ConsulExit> RunConsulAsChild(const std::vector<std::string>& command,
     const std::vector<int> due = std::exchange(received, {});
     context.run_for(kChildPollInterval);  // Meanwhile, the witness dies if it got the signal too.
     const bool was_stopping = stopping;
-    stopping = stopping || std::ranges::any_of(due, [](int number) { return number != SIGHUP; });
+    stopping = stopping || std::ranges::any_of(due, IsStopSignal);
 
     int status = 0;
     for (pid_t ended = 0; (ended = ::waitpid(-1, &status, WNOHANG)) > 0;) {
@@ -128,7 +133,7 @@ Result<ConsulExit> RunConsulAsChild(const std::vector<std::string>& command,
     }
 
     for (const int number : due) {
-      if (number == SIGHUP || was_stopping || !witness.has_died()) ::kill(consul, number);
+      if (!IsStopSignal(number) || was_stopping || !witness.has_died()) ::kill(consul, number);
     }
     if (!stopping && received.empty() && should_replace()) {
       KillAndReap(consul);

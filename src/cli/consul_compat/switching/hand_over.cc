@@ -82,6 +82,10 @@ Status CommitHandOver(env::Disk& disk) {
   return disk.SyncDirectory("");
 }
 
+bool IsHandOverPending(const env::Disk& disk) {
+  return disk.Exists(kCommittedFolder) || disk.Exists(server::kRecoveryFolder);
+}
+
 // The recovery also moves the files of an earlier switch aside.
 Status FinishHandOver(env::Disk& disk, const std::string& data_dir) {
   if (disk.Exists(kCommittedFolder)) {

@@ -38,6 +38,7 @@ std::optional<pid_t> FindConsulServer(const std::string& data_dir);
 
 // Commits this host to the prepared member. `disk` is the data directory.
 Status CommitHandOver(env::Disk& disk);
+bool IsHandOverPending(const env::Disk& disk);
 // After a commit, locks Consul out and puts the member's files in place. Resumes an interrupted call.
 Status FinishHandOver(env::Disk& disk, const std::string& data_dir);
 // For a server that has missed the switch. It locks Consul out, and makes the server join without data.

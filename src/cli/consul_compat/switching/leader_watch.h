@@ -22,10 +22,10 @@ struct ConsulLeadership {
   std::uint64_t term = 0;  // Zero if this server does not lead.
   std::uint64_t last_index = 0;
   bool has_applied_all = false;
+  std::vector<std::string> voters = {};  // Their addresses. Consul removes a stopped server within seconds.
 };
 
-// A server whose cluster no longer has `other_count` other voters counts as a follower. Blocks. Any thread.
-ConsulLeadership ReadLeadership(const LocalConsul& consul, std::size_t other_count);
+ConsulLeadership ReadLeadership(const LocalConsul& consul);  // Blocks. Any thread.
 
 class LeaderWatch {
  public:
@@ -37,6 +37,7 @@ class LeaderWatch {
 
  private:
   void Run(const std::stop_token& stop);
+  std::vector<std::string> FindStoppedServers() const;
 
   const LocalConsul& consul_;
   const std::vector<ConsulServerAddress> others_;

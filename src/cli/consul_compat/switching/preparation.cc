@@ -17,6 +17,7 @@
 #include "cli/consul_compat/switching/leader_watch.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
+#include "frontend/consul/text_util.h"
 #include "import/consul/import.h"
 #include "node/directory/foreign_data.h"
 #include "toolkit/output.h"
@@ -33,7 +34,8 @@ constexpr auto kPatienceWithoutLeader = 10s;  // Consul may have no quorum meanw
 constexpr auto kPatienceWithLeader = 60s;
 constexpr auto kPatienceForLastServers = 30s;
 constexpr auto kPatienceForNews = 3s;
-constexpr int kQuietFailuresMax = 2;
+constexpr auto kPatienceWithoutPreparedLeader = 20s;
+constexpr std::uint64_t kStepsBetweenChecks = 10;
 
 struct ConsulCluster {
   LocalConsul local;
@@ -95,7 +97,8 @@ ConsulConfig MakePreparedConfig(ConsulConfig config, const ConsulCluster& cluste
   config.join.clear();
   for (const ConsulServerAddress& other : cluster.others)
     config.join.push_back({other.lan.host, static_cast<std::uint16_t>(other.lan.port + options.port_offset)});
-  if (config.member.api.acl.enabled) config.member.api.acl.master_token = options.token;
+  env::OsRandom random;
+  config.agent.node_secret = frontend::consul::NewUuid(random);
   config.agent.leave_on_interrupt = false;
   config.pid_file.clear();
   config.warnings.clear();
@@ -133,10 +136,13 @@ class Preparation {
   // Returns OK if the import has finished, and this host's Consul has not run since its last change was copied.
   Status Run() {
     while (!context_.stop.stop_requested()) {
-      if (import_ != nullptr && (others_.empty() ? IsAgentWaiting() : watch_.last_term() == copied_term_))
-        return Finish();
+      if (copied_term_ != 0 && (others_.empty() ? IsAgentWaiting() : watch_.last_term() == copied_term_)) {
+        Status finished = Finish();
+        Announce(finished.ok() ? Phase::kSwitched : Phase::kFailed);
+        return finished;
+      }
       if (IsAgentWaiting()) return AwaitFinish();
-      RETURN_IF_ERROR(RequirePreparedQuorum());
+      RETURN_IF_ERROR(RequirePreparedLeader());
       FollowConsul();
       PrintAdvice();
     }
@@ -175,41 +181,49 @@ class Preparation {
   }
 
   // Members that are prepared again start empty, and can join only a cluster that has a quorum.
-  Status RequirePreparedQuorum() {
-    const std::size_t running = 1 + MembersAmong(context_.finder.last_round().servers).size();
-    if (context_.finder.self().member_id == 0 || 2 * running > others_.size() + 1)
-      quorum_seen_ = PreparationClock::now();
-    if (PreparationClock::now() - quorum_seen_ < kPatienceWithoutLeader) return Status::Ok();
-    return Status::Unavailable("`consul prepare` has ended on most other servers");
+  Status RequirePreparedLeader() {
+    const ServerStatus self = context_.finder.self();
+    if (self.member_id == 0 || self.has_leader) leader_seen_ = PreparationClock::now();
+    if (PreparationClock::now() - leader_seen_ < kPatienceWithoutPreparedLeader) return Status::Ok();
+    return Status::Unavailable("the prepared members have no quorum. Run `consul prepare` again on all servers");
   }
 
   void FollowConsul() {
     const std::string files = others_.empty() ? DescribeRaftFiles(context_.config.data_dir) : "";
-    const ConsulLeadership leadership = ReadLeadership(context_.cluster.local, others_.size());
-    // A single server that has stopped keeps its import, which may be complete.
+    const ConsulLeadership leadership = ReadLeadership(context_.cluster.local);
+    // A single server that has stopped keeps its copy, which may be complete.
     const bool has_outlasted = others_.empty() ? leadership.term == 0 : watch_.last_term() == copied_term_;
-    if (leadership.term != copied_term_ && !has_outlasted) import_.reset();
-    if (import_ == nullptr && leadership.term != 0 && context_.finder.self().member_id != 0)
-      BeginImport(leadership.term);
-    SetPhase(import_ == nullptr ? Phase::kIdle : Phase::kCopying);
+    if (leadership.term != copied_term_ && !has_outlasted) copied_term_ = 0;
+    if (copied_term_ == 0 && leadership.term != 0 && context_.finder.self().has_leader) CopyAll(leadership.term);
+    SetPhase(copied_term_ == 0 ? Phase::kIdle : Phase::kCopying);
+    if (copied_term_ == 0 || leadership.term == 0) return std::this_thread::sleep_for(kIdleStep);
 
-    if (import_ == nullptr || leadership.term == 0) return std::this_thread::sleep_for(kIdleStep);
     import_->SyncChanges();
+    if (++steps_ % kStepsBetweenChecks == 0 && watch_.last_term() == 0 && !import_->CheckNothingIsDropped().ok())
+      copied_term_ = 0;
+
     if (!others_.empty() || (files == copied_files_ && leadership.last_index == copied_index_)) return;
-    copied_files_ = leadership.has_applied_all && import_->CopyLastChanges().ok() ? files : "";
+    const bool is_readable = leadership.has_applied_all && leadership.voters.size() == 1;
+    copied_files_ = is_readable && import_->CopyLastChanges().ok() ? files : "";
     copied_index_ = leadership.last_index;
   }
 
-  void BeginImport(std::uint64_t term) {
-    Result<std::unique_ptr<PreparedImport>> import = PreparedImport::Open(context_.import);
-    const Status copied = import.ok() ? (*import)->CopyAll() : import.status();
-    if (!copied.ok()) {
-      // The first attempts may come before the members are ready.
-      if (++failed_copies_ > kQuietFailuresMax) Print("Cannot copy yet: " + copied.message() + ".");
-      return std::this_thread::sleep_for(1s);
+  void CopyAll(std::uint64_t term) {
+    Status copied;
+    if (import_ == nullptr) {
+      Result<std::unique_ptr<PreparedImport>> opened = PreparedImport::Open(context_.import);
+      copied = opened.status();
+      if (opened.ok()) import_ = *std::move(opened);
     }
-    import_ = *std::move(import);
-    copied_term_ = term;
+    if (copied.ok()) copied = import_->CopyAll();
+    if (copied.ok()) {
+      copied_term_ = term;
+      return;
+    }
+
+    SetPhase(Phase::kIdle);
+    Print("Not ready: " + copied.message() + ".");
+    std::this_thread::sleep_for(1s);
   }
 
   void PrintAdvice() {
@@ -218,12 +232,15 @@ class Preparation {
     const auto leader = std::ranges::find(members, Phase::kCopying, &ServerStatus::preparation);
     if (members.size() <= others_.size())
       return Print("Waiting for `consul prepare` on the other servers" + context_.finder.last_round().failures + ".");
-    if (leader == members.end()) return;
+    if (leader == members.end()) {
+      if (!last_line_.starts_with("Not ready")) Print("Not ready: the host of Consul's leader has no copy yet.");
+      return;
+    }
 
     if (others_.empty() && copied_files_.empty()) return;
     if (others_.empty()) return Print("Prepared. To switch, stop the writes, and restart the service.");
-    Print("Prepared. To switch, restart the service on every server except " + leader->self.name +
-          ", which leads and follows last.");
+    Print("Prepared. To switch, restart the service at the same time on all servers except the leader, " +
+          leader->self.name + ".");
   }
 
   // Runs on every host but the leader's.
@@ -235,14 +252,19 @@ class Preparation {
       const std::vector<ServerStatus> members = AskOthers();
       if (context_.stop.stop_requested()) return Interruption();
       if (FindConsulServer(context_.config.data_dir)) return Status::FailedPrecondition("Consul was started again");
-      if (context_.finder.self().imported || CountIn(Phase::kSwitched, members) > 0) return SpreadNews();
+      if (CountIn(Phase::kFailed, members) > 0)
+        return Status::Unavailable("the leader's host has failed, and says why");
+      if (context_.finder.self().imported || CountIn(Phase::kSwitched, members) > 0) {
+        Announce(Phase::kSwitched);
+        return Status::Ok();
+      }
 
       const auto now = PreparationClock::now();
       if (CountIn(Phase::kFinishing, members) > 0 ||
           (CountIn(Phase::kCopying, members) > 0 && now < began + kPatienceWithLeader))
         deadline = now + kPatienceWithoutLeader;
     }
-    return Status::Unavailable("Consul's leader must still run when all other servers have been restarted");
+    return Status::Unavailable("the other servers were not restarted in time, or the leader's host was not ready");
   }
 
   // Runs on the leader's host. No other host may have run Consul again by the time that this one no longer can.
@@ -257,8 +279,7 @@ class Preparation {
       KillConsul();
       RETURN_IF_ERROR(AwaitOthers());
     }
-    RETURN_IF_ERROR(import_->MarkFinished());
-    return SpreadNews();
+    return import_->MarkFinished();
   }
 
   Status AwaitOthers() {
@@ -279,26 +300,25 @@ class Preparation {
   }
 
   // A member that stops too early could leave the others without a way to learn the outcome.
-  Status SpreadNews() {
-    SetPhase(Phase::kSwitched);
+  void Announce(Phase outcome) {
+    SetPhase(outcome);
     const auto deadline = PreparationClock::now() + kPatienceForNews;
     for (bool all_know = false; !all_know && PreparationClock::now() < deadline;) {
       const std::vector<ServerStatus> members = AskOthers();
-      all_know = CountIn(Phase::kSwitched, members) == members.size();
+      all_know = CountIn(outcome, members) == members.size();
     }
-    return Status::Ok();
   }
 
   const Context context_;
   const std::vector<ConsulServerAddress>& others_;
   LeaderWatch watch_;
   std::unique_ptr<PreparedImport> import_;
-  std::uint64_t copied_term_ = 0;
-  int failed_copies_ = 0;
+  std::uint64_t copied_term_ = 0;  // Zero unless the copy follows this host's Consul, which has led since that term.
+  std::uint64_t steps_ = 0;
   // A single server cannot be read after its restart. These describe it as of the last complete copy.
   std::string copied_files_;
   std::uint64_t copied_index_ = 0;
-  PreparationClock::time_point quorum_seen_ = PreparationClock::now();
+  PreparationClock::time_point leader_seen_ = PreparationClock::now();
   std::string last_line_;
 };
 
@@ -307,7 +327,7 @@ ImportArguments MakeImportArguments(const ConsulConfig& prepared, const ConsulCl
   ImportArguments import;
   import.from = cluster.local.pool_arguments();
   import.to.connection.endpoints = LocalAddressOf({prepared.lan_address, prepared.lan_port}).ToString();
-  import.to.token = options.token;
+  import.to.token = prepared.agent.node_secret;
   import.to.tls = security.lan_dial;
   import.to.headers = {{kAgentProofHeader, security.proof}};
   import.drop_unsupported = options.drop_unsupported;

@@ -62,17 +62,19 @@ std::string CallConsulRpc(const env::HostPort& address, env::TlsContext* tls, co
   return reply.substr(0, session->Read(reply).bytes);
 }
 
-// A reply is a header and a body, in MessagePack. Consul sends nil for a node that it does not have, and otherwise a
-// map.
-ServerProbe::Consul ClassifyNodeServices(std::string_view reply) {
-  constexpr std::string_view kMethod = "Catalog.NodeServices", kField =
-                                                                   "\xac"
-                                                                   "NodeServices";
-  constexpr char kNil = '\xc0';
-  if (!reply.contains(kMethod)) return ServerProbe::Consul::kSilent;
-  const std::size_t field = reply.find(kField);
-  const std::string_view value = field == std::string_view::npos ? "" : reply.substr(field + kField.size());
-  return value.empty() || value.starts_with(kNil) ? ServerProbe::Consul::kAnswers : ServerProbe::Consul::kKnowsThisNode;
+std::string EncodeConsulRpc(std::string_view method, const PackedMap& body) {
+  return std::string(kConsulRpcByte) + PackedMap().Text("ServiceMethod", method).Number("Seq", 1).Encode() +
+         body.Encode();
+}
+
+// A reply is a header and a body, in MessagePack. Returns the first byte of a field's value, if the reply has the
+// field.
+std::optional<unsigned char> FirstByteOfField(std::string_view reply, std::string_view name) {
+  constexpr unsigned char kShortString = 0xa0;
+  const std::string key = static_cast<char>(kShortString + name.size()) + std::string(name);
+  const std::size_t at = reply.find(key);
+  if (at == std::string_view::npos || at + key.size() == reply.size()) return std::nullopt;
+  return reply[at + key.size()];
 }
 
 }  // namespace
@@ -110,15 +112,23 @@ ServerProbe::Consul ServerProbe::AskConsul(const std::stop_token& stop) const {
   const Result<AgentTokens> tokens = AgentTokens::Load(config_.agent);
   if (!tls.ok() || !tokens.ok()) return Consul::kSilent;
 
-  PackedMap header, body;
-  header.Text("ServiceMethod", "Catalog.NodeServices").Number("Seq", 1);
-  body.Text("Datacenter", config_.datacenter).Text("Node", config_.agent.node).Text("Token", tokens->for_agent());
-  const std::string request = std::string(kConsulRpcByte) + header.Encode() + body.Encode();
+  // An export raises the index of the prepared queries, which needs no token. It is 0 or 1 on an empty server.
+  constexpr unsigned char kIndexOfEmptyList = 1, kNil = 0xc0;
+  PackedMap body;
+  const std::string list_queries = EncodeConsulRpc("PreparedQuery.List", body.Text("Datacenter", config_.datacenter));
+  body.Text("Node", config_.agent.node).Text("Token", tokens->for_agent());
+  const std::string read_node = EncodeConsulRpc("Catalog.NodeServices", body);
+
   Consul best = Consul::kSilent;
   for (const env::HostPort& address : addresses_) {
-    if (stop.stop_requested() || best == Consul::kKnowsThisNode) break;
-    best =
-        std::max(best, ClassifyNodeServices(CallConsulRpc({address.host, config_.server_port}, tls->get(), request)));
+    if (stop.stop_requested()) break;
+    const env::HostPort server{address.host, config_.server_port};
+    const std::string queries = CallConsulRpc(server, tls->get(), list_queries);
+    if (!FirstByteOfField(queries, "ServiceMethod")) continue;
+    best = Consul::kAnswers;
+    if (FirstByteOfField(queries, "Index").value_or(0) > kIndexOfEmptyList ||
+        FirstByteOfField(CallConsulRpc(server, tls->get(), read_node), "NodeServices").value_or(kNil) != kNil)
+      return Consul::kHasData;
   }
   return best;
 }

@@ -15,7 +15,7 @@ namespace quorate::cli::consul {
 class ServerProbe {
  public:
   enum class Quorate : std::uint8_t { kSilent, kAnswers, kImported };
-  enum class Consul : std::uint8_t { kSilent, kAnswers, kKnowsThisNode };
+  enum class Consul : std::uint8_t { kSilent, kAnswers, kHasData };
 
   ServerProbe(const ConsulConfig& config, AgentSecurity security, const std::vector<env::HostPort>& remembered);
 

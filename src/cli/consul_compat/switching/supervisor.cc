@@ -101,8 +101,10 @@ class ServerWatch {
 
   bool HasLeader(const LocalConsul& consul) {
     constexpr double kTimeoutSeconds = 1;
+    constexpr std::uint64_t kPollsBetweenLists = 30;
     const Result<std::string> leader = consul.Get("status/leader", kTimeoutSeconds);
     if (!leader.ok() || Trim(*leader) == "\"\"") return false;
+    if (std::exchange(last_leader_, *leader) == *leader && ++polls_with_leader_ % kPollsBetweenLists != 0) return true;
     const Result<std::string> peers = consul.Get("status/peers", kTimeoutSeconds);
     if (!peers.ok()) return true;
 
@@ -129,6 +131,8 @@ class ServerWatch {
   const ConsulConfig& config_;
   const AgentSecurity& security_;
   DiscoveryFile& file_;
+  std::string last_leader_;
+  std::uint64_t polls_with_leader_ = 0;
   std::atomic<bool> consul_has_started_ = false, servers_have_switched_ = false;
   std::jthread thread_;
 };
@@ -148,13 +152,19 @@ class WayBackWatch {
   bool has_yielded() const { return has_yielded_; }
 
  private:
-  // Servers that do not know this node have not restored the data yet, and would show an empty datacenter.
   void Run(const std::stop_token& stop) {
-    while (!has_found_consul_ && SleepUnlessStopped(stop, kWayBackPollInterval)) {
+    for (auto last = ServerProbe::Consul::kSilent;
+         !has_found_consul_ && SleepUnlessStopped(stop, kWayBackPollInterval);) {
       if (!is_wanted_.exchange(false)) continue;
       const Result<ServerProbe> probe = make_probe_();
-      has_found_consul_ = probe.ok() && probe->AskQuorate(stop) == ServerProbe::Quorate::kSilent &&
-                          probe->AskConsul(stop) == ServerProbe::Consul::kKnowsThisNode;
+      if (!probe.ok() || probe->AskQuorate(stop) != ServerProbe::Quorate::kSilent) continue;
+
+      const ServerProbe::Consul answer = probe->AskConsul(stop);
+      if (std::exchange(last, answer) != answer && answer == ServerProbe::Consul::kAnswers)
+        LogWarn(
+            "the servers are Consul's, and this host waits until they have data. See \"Go back\" in "
+            "docs/guide/from-consul.md");
+      has_found_consul_ = answer == ServerProbe::Consul::kHasData;
     }
   }
 
@@ -208,6 +218,9 @@ class Supervisor {
       ReadinessNotifier().NotifyOnce();  // The operator may restart the next server only after this one is ready.
       while (IsBeingPrepared()) std::this_thread::sleep_for(kPreparationPollInterval);
     }
+    std::error_code ignored;
+    if (!IsBeingPrepared()) std::filesystem::remove_all(PathOf(kPreparedFolder), ignored);
+    if (!IsHandOverPending(*disk_)) return Status::Ok();
     ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> locked, LockDirectory());
     return FinishHandOver(*locked, config_.data_dir);
   }
