@@ -15,7 +15,7 @@ set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_
 set(QUORATE_QUICK_SUITES
     process.kill process.catch_up.paxos process.membership process.snapshot process.damage process.damage_matrix process.disk_faults
     process.auth process.tls_command process.locks process.doctor process.local process.crash_report process.harness formats.golden
-    compat.failover compat.import zookeeper.znode zookeeper.watches zookeeper.pauses consul.agent consul.operating
+    process.addresses compat.failover compat.import zookeeper.znode zookeeper.watches zookeeper.pauses consul.agent consul.operating
     spaces.lifecycle spaces.routing sites.layouts access.undo transactions transactions.cross_space)
 
 function(quorate_labelled_test name label protocol)
@@ -101,6 +101,9 @@ quorate_process_test(process.restore_faults process/restore_faults_test.py)
 quorate_process_test(process.drivers process/drivers_test.py)
 set_tests_properties(process.drivers PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(process.flags process/flags_test.py)
+quorate_process_test(process.addresses process/addresses_test.py)
+quorate_process_test(process.addresses_clusters process/addresses_test.py --slow)
+set_tests_properties(process.addresses process.addresses_clusters PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(process.kubernetes_load process/kubernetes_load_test.py)
 quorate_process_test(process.harness process/harness_test.py)
 quorate_process_test(process.crash_report process/crash_report_test.py)

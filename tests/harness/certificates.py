@@ -28,12 +28,12 @@ class Ca:
                 "-keyout", str(self.key), "-out", str(self.file))
 
     def issue(self, name, stem=None, expired=False, usage=""):
-        """A certificate for 127.0.0.1 with common name `name`, as STEM.pem and STEM.key; replaces what is there at once. `usage`: a line of
+        """A certificate for loopback with common name `name`, as STEM.pem and STEM.key; replaces what is there at once. `usage`: a line of
         openssl's configuration."""
         stem = stem or name
         certificate, key, request = (self.folder / f"{stem}.{end}" for end in ("pem", "key", "csr"))
         extensions = self.folder / f"{stem}.ext"
-        extensions.write_text(f"subjectAltName=DNS:localhost,IP:127.0.0.1\n{usage}\n")
+        extensions.write_text(f"subjectAltName=DNS:localhost,IP:127.0.0.1,IP:::1\n{usage}\n")
         openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                 "-keyout", f"{key}.new", "-out", str(request))
         openssl("x509", "-req", "-in", str(request), "-CA", str(self.file), "-CAkey", str(self.key), "-CAcreateserial",

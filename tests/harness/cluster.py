@@ -23,6 +23,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 QUORATE = os.environ.get("QUORATE_BINARY", str(ROOT / "build/release/quorate"))
 ETCDCTL = os.environ.get("QUORATE_ETCDCTL", str(ROOT / "build/peers/usr/bin/etcdctl"))
 PROTOCOL = os.environ.get("QUORATE_PROTOCOL", "raft")
+HOST = os.environ.get("QUORATE_TEST_HOST", "127.0.0.1")  # Where the servers listen. network.py sets the variable.
+FAMILY = socket.AF_INET6 if ":" in HOST else socket.AF_INET
 # tools/mutants selects a fault with these. A suite that gives its servers a clean environment must pass them on.
 MUTANT_VARIABLES = {key: value for key, value in os.environ.items() if key.startswith("QUORATE_MUTANT")}
 OTHER_PROTOCOLS = [protocol for protocol in ("raft", "paxos", "zab") if protocol != PROTOCOL]
@@ -34,6 +36,16 @@ PATIENT_ETCDCTL = ("--dial-timeout=30s", "--command-timeout=30s")  # for what mu
 
 class CommandFailed(AssertionError):
     """Ends a test; within wait_for it means "not yet"."""
+
+
+def address_of(port, host=HOST):
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def split_address(address):
+    """Returns the host, without brackets, and the port."""
+    host, _, port = address.rpartition(":")
+    return host.strip("[]"), int(port)
 
 
 class Ports:
@@ -76,9 +88,9 @@ class Ports:
     def take(self):
         for _ in range(self.BLOCK * self.OWN_BLOCKS_MAX):
             port = self.next_candidate()
-            with socket.socket() as s:
+            with socket.socket(FAMILY) as s:
                 try:
-                    s.bind(("127.0.0.1", port))
+                    s.bind((HOST, port))
                     return port
                 except OSError:
                     pass  # somebody else's, or a connection on it ended a moment ago
@@ -126,8 +138,8 @@ class Proxy:
     def __init__(self, target):
         self.target = target
         self.lock, self.open, self.closed = threading.Lock(), set(), False
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
+        self.listener = socket.create_server((HOST, 0), family=FAMILY)
+        self.address = address_of(self.listener.getsockname()[1])
         threading.Thread(target=self.accept, daemon=True).start()
 
     def accept(self):
@@ -137,8 +149,7 @@ class Proxy:
             except OSError:
                 return
             try:
-                host, port = self.target.split(":")
-                far = socket.create_connection((host, int(port)), timeout=5)
+                far = socket.create_connection(split_address(self.target), timeout=5)
                 far.settimeout(None)
                 for s in (near, far):
                     s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -185,7 +196,7 @@ class Proxy:
 class Member:
     def __init__(self, cluster, index, ports):
         self.cluster, self.name = cluster, f"n{index + 1}"
-        self.etcd, self.peer, self.admin = (f"127.0.0.1:{port}" for port in ports)
+        self.etcd, self.peer, self.admin = map(address_of, ports)
         self.also_listens = []  # further addresses for clients, as --listen-etcd takes them
         self.data_dir = cluster.directory / self.name
         self.log = cluster.directory / f"{self.name}.log"

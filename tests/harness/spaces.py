@@ -6,7 +6,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, wait_for
+from harness.cluster import HOST, PATIENCE_SECONDS, QUORATE, Cluster, CommandFailed, Member, free_ports, split_address, wait_for
 
 
 def b64(text):
@@ -21,8 +21,9 @@ class SpacesCluster(Cluster):
 
     @staticmethod
     def assign_address(member):
-        member.host = f"127.0.0.{member.name[1:]}"
-        member.etcd = member.etcd.replace("127.0.0.1", member.host)
+        number = member.name[1:]
+        member.host = f"[fd00::{number}]" if ":" in HOST else f"127.0.0.{number}"  # network.py adds those IPv6 addresses.
+        member.etcd = f"{member.host}:{split_address(member.etcd)[1]}"
 
     @staticmethod
     def start_with_certificate(member, certificate, key, *flags):

@@ -18,11 +18,13 @@ import threading
 import time
 import urllib.request
 
-from harness.cluster import PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, wait_for
+from harness.cluster import FAMILY, PATIENCE_SECONDS, PROTOCOL, QUORATE, Proxy, address_of, split_address, wait_for
+from harness.network import add_ipv6_address
 
 # The pods' addresses exist only in the test's network namespace. They are outside 127.0.0.0/8, where an open cluster needs no declaration.
-POD_NETWORK = "10.1."
-ADDRESSES = (f"{POD_NETWORK}{n // 250}.{n % 250 + 1}" for n in itertools.count())
+# With QUORATE_TEST_HOST=::1, the pods and the API server have IPv6 addresses instead.
+POD_NETWORK, IPV6_POD_NETWORK = "10.1.", "fd00:1::"
+HOST_PARTS = (f"{n // 250}.{n % 250 + 1}" for n in itertools.count())
 
 
 def isolate():
@@ -49,7 +51,11 @@ def isolate():
 class Pod:
     def __init__(self, kubelet, manifest):
         self.kubelet, self.manifest, self.spec = kubelet, manifest, manifest["spec"]
-        self.name, self.address = manifest["metadata"]["name"], next(ADDRESSES)
+        self.name, host_part = manifest["metadata"]["name"], next(HOST_PARTS)
+        self.address, self.loopback = POD_NETWORK + host_part, f"127.2.{host_part}"
+        if FAMILY == socket.AF_INET6:
+            self.address = IPV6_POD_NETWORK + host_part.replace(".", ":").removeprefix("0:")
+            add_ipv6_address(self.address)
         (self.container,) = self.spec["containers"]
         self.process, self.ready, self.deleted, self.gone = None, False, False, False
         self.mounts = {mount["mountPath"]: kubelet.folder_of(next(v for v in self.spec["volumes"] if v["name"] == mount["name"]))
@@ -60,8 +66,8 @@ class Pod:
         for entry in self.container["env"]:
             self.variables[entry["name"]] = self.expand(entry["value"]) if "value" in entry else self.resolve(entry["valueFrom"])
         self.variables["QUORATE_PROTOCOL"] = PROTOCOL
-        host, port = kubelet.api_proxy.address.split(":")
-        self.variables |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": port, "QUORATE_SERVICE_ACCOUNT": str(self.account())}
+        host, port = split_address(kubelet.api_proxy.address)
+        self.variables |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": str(port), "QUORATE_SERVICE_ACCOUNT": str(self.account())}
 
     def account(self):
         folder, plane = self.kubelet.folder / self.address, self.kubelet.plane
@@ -84,7 +90,7 @@ class Pod:
             if text.startswith(path):
                 return str(folder) + text.removeprefix(path)
             text = text.replace(f"={path}/", f"={folder}/")
-        text = text.replace("127.0.0.1", self.address.replace(POD_NETWORK, "127.2.", 1))
+        text = text.replace("127.0.0.1", self.loopback)
         return re.sub(r"\$\((\w+)\)", lambda name: self.variables[name[1]], text)
 
     def command(self):
@@ -100,8 +106,9 @@ class Pod:
     def probe_succeeds(self, probe):
         get = self.container[probe]["httpGet"]
         port = next(port["containerPort"] for port in self.container["ports"] if port["name"] == get["port"])
+        url = f"http://{address_of(port, self.address)}{get['path']}"
         try:
-            with urllib.request.urlopen(f"http://{self.address}:{port}{get['path']}", timeout=self.container[probe].get("timeoutSeconds", 1)):
+            with urllib.request.urlopen(url, timeout=self.container[probe].get("timeoutSeconds", 1)):
                 return True
         except OSError:
             return False

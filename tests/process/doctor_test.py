@@ -18,7 +18,7 @@ import urllib.error
 import urllib.request
 
 from harness.certificates import Ca
-from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, copy_data_dir, free_ports, run, wait_for
+from harness.cluster import HOST, PATIENCE_SECONDS, QUORATE, Cluster, address_of, copy_data_dir, free_ports, run, split_address, wait_for
 from harness.failing_calls import Faults, put
 
 IGNORE_HOST_PROBLEMS = ("--ignore", "slow-disk,room,descriptors")  # The test machine may really have these problems.
@@ -78,8 +78,8 @@ def is_live(member):
 def the_doctor_reports_quorum_loss_and_suggests_the_recover_command():
     with Cluster(3, start=False) as cluster:
         for member in cluster.members:
-            while int(member.peer.split(":")[1]) != int(member.etcd.split(":")[1]) + 1:  # Adjacent ports, like 2379 and 2380.
-                member.etcd, member.peer = (f"127.0.0.1:{port}" for port in free_ports(2))
+            while split_address(member.peer)[1] != split_address(member.etcd)[1] + 1:  # Adjacent ports, like 2379 and 2380.
+                member.etcd, member.peer = map(address_of, free_ports(2))
         for member in cluster.members:
             member.start()
         n1, n2, n3 = cluster.members
@@ -178,7 +178,7 @@ def an_even_network_split_is_not_reported_as_lost_members():
         wait_for("n2's address", lambda: n2.etcd in quorate(n1.etcd, "member", "list").stdout)
         wait_finding("warning", "even-voters", "2 voters", n1.etcd)
         for member, nowhere in zip(cluster.members, free_ports(2)):
-            member.proxy.target = f"127.0.0.1:{nowhere}"
+            member.proxy.target = address_of(nowhere)
         wait_for("the link to stay cut", lambda: [member.proxy.cut() for member in cluster.members] and not n1.metric("quorate_has_leader"))
         assert wait_finding("critical", "split", "cannot reach", n1.etcd) == []
         for member in cluster.members:
@@ -203,7 +203,7 @@ def backup_time_survives_a_restart_and_auth_hides_addresses_in_health_reports():
         for command in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
             retry_command(n1.etcd, *command)
         public = get(n1.etcd, "/vitals")[1]
-        assert "127.0.0.1" not in public and str(cluster.directory) not in public, public
+        assert "127.0.0.1" not in public and n1.etcd not in public and str(cluster.directory) not in public, public
         wait_healthy(n1.etcd)
 
 
@@ -212,8 +212,8 @@ def the_doctor_reports_clock_skew_and_a_slow_or_hung_disk():
         n1, n2, n3 = cluster.members
         library, hangs = cluster.directory / "odd.so", cluster.directory / "hangs"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).parent / "odd_machine.c"], check=True)
-        for member in cluster.members:
-            member.peer = member.peer.replace("127.0.0.1", "127.0.0.2")  # The doctor skips some checks if all peers are on 127.0.0.1.
+        for member in cluster.members:  # The doctor skips some checks if all peers are on 127.0.0.1 or ::1.
+            member.peer = address_of(split_address(member.peer)[1], "fd00::2" if ":" in HOST else "127.0.0.2")
         n1.start()
         n2.start()
         with unittest.mock.patch.dict(os.environ, LD_PRELOAD=str(library), ODD_MACHINE_HANGS=str(hangs)):

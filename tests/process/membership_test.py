@@ -12,7 +12,7 @@ import time
 import urllib.error
 import urllib.request
 
-from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, PROTOCOL, QUORATE, Cluster, Member, free_ports, run, wait_for
+from harness.cluster import OTHER_PROTOCOLS, PATIENCE_SECONDS, PROTOCOL, QUORATE, Cluster, Member, address_of, free_ports, run, wait_for
 from kill_test import Load
 
 
@@ -159,7 +159,7 @@ def a_member_names_its_own_address_from_its_first_answer_on():
 
 def a_member_is_added_right_after_the_first_start():
     with Growing() as cluster:
-        done = cluster.member("add", "n2", "--peer", f"127.0.0.1:{free_ports(1)[0]}")
+        done = cluster.member("add", "n2", "--peer", address_of(free_ports(1)[0]))
         assert done.returncode == 0, done.stderr
 
 
@@ -182,7 +182,7 @@ def a_dead_member_is_replaced_in_one_command_under_load():
         load.finish()
         cluster.wait_equal_hashes()
         # The old one comes back: it is told that it is none any more, and disturbs nobody.
-        victim.peer = f"127.0.0.1:{free_ports(1)[0]}"
+        victim.peer = address_of(free_ports(1)[0])
         cluster.restart(victim)
         victim.process.wait(timeout=PATIENCE_SECONDS)
         assert "was removed from the cluster" in victim.log_text(), victim.log_text()
@@ -239,7 +239,7 @@ def members_survive_a_restart_and_their_addresses_may_change():
         cluster.grow()
         moved = cluster.members[2]
         moved.kill()
-        moved.peer = f"127.0.0.1:{free_ports(1)[0]}"
+        moved.peer = address_of(free_ports(1)[0])
         done = cluster.member("update", moved.name, "--peer", moved.peer)
         assert done.returncode == 0, done.stderr
         for member in cluster.members[:2]:
