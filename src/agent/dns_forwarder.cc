@@ -53,12 +53,15 @@ Status DnsForwarder::Listen(const AgentArguments& arguments) {
       Answer(std::string(query), from, over_tcp, reply);
     };
   };
+  std::vector<env::HostPort> tcp_addresses, udp_addresses;
   for (const std::string_view text : SplitList(arguments.listen_dns)) {
     const Result<env::HostPort> address = env::ParseHostPort(text);
     if (!address.ok()) return Status::InvalidArgument("--listen-dns: " + address.status().message());
+    RETURN_IF_ERROR(tcp_servers_.emplace_back(reactor_, handler(true), pacer_, kDnsConnectionsMax)
+                        .Listen(*address, &tcp_addresses)
+                        .status());
     RETURN_IF_ERROR(
-        tcp_servers_.emplace_back(reactor_, handler(true), pacer_, kDnsConnectionsMax).Listen(*address).status());
-    RETURN_IF_ERROR(udp_servers_.emplace_back(reactor_, handler(false)).Listen(address->host, address->port));
+        udp_servers_.emplace_back(reactor_, handler(false)).Listen(address->host, address->port, &udp_addresses));
   }
   LogInfo("serving DNS on " + arguments.listen_dns);
   return Status::Ok();

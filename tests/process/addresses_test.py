@@ -187,7 +187,7 @@ BINDINGS = [
     ("as_consul_the_ipv4_wildcard_serves_both_families", "both", consul("127.0.0.7"), (*BOTH, "127.0.0.7"), ()),
     ("as_consul_the_ipv4_wildcard_may_be_listed_beside_an_address", "both", consul(IPV4, "0.0.0.0 ::1"), BOTH, ()),
     ("as_consul_the_ipv4_wildcard_serves_a_kernel_without_ipv6", "ipv4 kernel", consul(IPV4), [IPV4], ()),
-    ("as_consul_the_ipv4_wildcard_serves_a_host_without_ipv4", "ipv6", consul(NODES[0], bind_addr=IPV6), [IPV6], ()),
+    ("as_consul_the_ipv4_wildcard_serves_a_host_without_ipv4", "ipv6", consul(NODES[0]), [IPV6], ()),
 ]
 
 
@@ -200,6 +200,15 @@ def check_binding(kind, server, served, closed):
                 assert process.poll() is None
             for host in closed:
                 assert_closed(host, port)
+
+
+def a_zoo_cfg_stays_on_ipv4_if_the_jvm_flags_say_so():
+    with Machine() as machine:
+        machine.variables["JVMFLAGS"] = "-Djava.net.preferIPv4Stack=true"
+        machine.start(ZOO_CFG.command, files=ZOO_CFG.files)
+        for port in ZOO_CFG.ports:
+            wait_for(address_of(port, IPV4), lambda: PROBES[port](IPV4, port))
+            assert_closed(IPV6, port)
 
 
 def etcd_without_flags_serves_etcdctl_without_flags():
@@ -401,7 +410,7 @@ if __name__ == "__main__":
          etcd_without_flags_serves_etcdctl_without_flags, a_server_refuses_to_start_without_all_addresses_of_its_name,
          the_ports_of_a_space_serve_the_addresses_of_the_etcd_port, peer_ports_bind_names_and_wildcards_like_client_ports,
          consul_keeps_ipv6_closed_if_only_ipv4_may_write, ip_acls_match_callers_in_their_own_family, limits_and_logs_use_the_callers_own_address,
-         the_dns_limit_trusts_networks_of_either_family],
+         the_dns_limit_trusts_networks_of_either_family, a_zoo_cfg_stays_on_ipv4_if_the_jvm_flags_say_so],
         slow=[serve_forms_a_cluster_of_ipv6_peers, etcd_forms_a_cluster_of_ipv6_peers_on_the_ipv4_wildcard, a_zoo_cfg_forms_an_ensemble_of_ipv6_peers,
               consul_forms_a_datacenter_of_ipv6_servers_and_clients_of_both_families, consul_keeps_loopback_services_of_two_members_apart,
               init_and_join_make_a_cluster_with_tls_on_ipv6])

@@ -20,6 +20,7 @@
 #include "base/quantities.h"
 #include "coord/consul/change_feed.h"
 #include "coord/consul/store.h"
+#include "env/posix/listen_sockets.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "frontend/consul/migration/import_checks.h"
@@ -381,7 +382,7 @@ class ConsulServer {
 }  // namespace
 
 env::HostPort LocalAddressOf(const env::HostPort& bound) {
-  return {server::IsWildcard(bound.host) ? "127.0.0.1" : bound.host, bound.port};
+  return {server::IsWildcard(bound.host) ? env::AvailableLoopback("127.0.0.1") : bound.host, bound.port};
 }
 
 Status RunConsulServer(const ConsulConfig& config, const AgentSecurity& security, env::Disk& disk, DiscoveryFile& file,

@@ -16,6 +16,7 @@
 #include "node/config/site_flags.h"
 #include "node/config/space_flags.h"
 #include "node/config/zoo_cfg.h"
+#include "node/config/zookeeper/jvm_flags.h"
 #include "node/config/zookeeper/settings.h"
 
 namespace quorate::server {
@@ -707,7 +708,8 @@ bool IsWildcard(const std::string& host) {
 }
 
 HostPort ZooKeeperBindAddress(const ServeConfig& config, const HostPort& address) {
-  return {config.zoo_cfg.empty() ? address.host : env::WithBothFamilies(address.host), address.port};
+  const bool serves_both = !config.zoo_cfg.empty() && !zookeeper::PrefersIpv4Stack();
+  return {serves_both ? env::WithBothFamilies(address.host) : address.host, address.port};
 }
 
 bool RequiresCertificate(const env::TlsOptions& tls) {

@@ -67,6 +67,11 @@ std::optional<std::string> FindSystemProperty(Properties& properties, const std:
   return value ? value : BuiltInProperty(name);
 }
 
+bool PrefersIpv4Stack() {
+  Properties none;
+  return FindSystemProperty(none, "java.net.preferIPv4Stack") == "true";
+}
+
 void ReadJvmFlags(const char* variable, JvmFlags kind, Properties* properties) {
   const char* const text = std::getenv(variable);
   std::istringstream words(text == nullptr ? "" : text);

@@ -19,4 +19,7 @@ void ReadJvmFlags(const char* variable, JvmFlags kind, Properties* properties);
 // `properties`, where ZooKeeper also puts the keys of zoo.cfg.
 std::optional<std::string> FindSystemProperty(Properties& properties, const std::string& name);
 
+// Returns true if the JVM flags keep ZooKeeper off IPv6.
+bool PrefersIpv4Stack();
+
 }  // namespace quorate::server::zookeeper
