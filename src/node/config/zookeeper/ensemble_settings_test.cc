@@ -6,8 +6,7 @@ namespace quorate::server::zookeeper {
 namespace {
 
 TEST(EnsembleSettingsTest, KeyThatRequestsAnUnsupportedProtectionIsRejected) {
-  for (const std::string key :
-       {"admin.forceHttps", "quorum.auth.serverRequireSasl", "metricsProvider.ssl.need.client.auth"}) {
+  for (const std::string key : {"admin.forceHttps", "admin.needClientAuth", "metricsProvider.ssl.need.client.auth"}) {
     for (const std::string origin : {"zoo.cfg:3", "--zookeeper"}) {
       Properties properties;
       properties.Set(key, "true", origin);
