@@ -227,7 +227,7 @@ class Agent {
   Status Reconcile() {
     if (!arguments_.embedding && !heartbeat_.joined()) {
       if (net::Reactor::NowNs() < next_join_ns_) return Status::Ok();
-      const Status joined = heartbeat_.Join();
+      Status joined = heartbeat_.Join();
       next_join_ns_ = net::Reactor::NowNs() + kSecond;
       if (joined.code() == StatusCode::kUnavailable) link_.SetOffline();
       if (IsFatal(joined)) return joined;

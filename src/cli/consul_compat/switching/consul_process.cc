@@ -83,7 +83,7 @@ std::optional<std::string> FindConsulsProgram(const std::string& own_path) {
   const std::string folders =
       std::filesystem::path(own_path).parent_path().string() + ":" + (path == nullptr ? "" : path);
   for (const auto folder : folders | std::views::split(':')) {
-    const std::string program = std::string(std::from_range, folder) + "/" + kConsulsProgram;
+    std::string program = std::string(std::from_range, folder) + "/" + kConsulsProgram;
     if (!folder.empty() && ::access(program.c_str(), X_OK) == 0) return program;
   }
   return std::nullopt;

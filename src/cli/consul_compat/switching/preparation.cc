@@ -341,6 +341,7 @@ Status HandOver(const ConsulConfig& config, const ConsulCluster& cluster) {
   DiscoveryFile file(*disk);
   RETURN_IF_ERROR(file.Open(env::OsRandom().Next(), config.join));
   std::vector<env::HostPort> servers;
+  servers.reserve(cluster.others.size());
   for (const ConsulServerAddress& other : cluster.others) servers.push_back(other.lan);
   file.RememberServers(servers);
 
