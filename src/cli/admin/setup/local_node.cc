@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "cli/common/string_pointers.h"
 #include "env/posix/pem_file.h"
 #include "node/process/child_process.h"
 #include "node/process/parent_exit.h"
@@ -23,14 +24,6 @@ namespace {
 
 constexpr double kLocalCallSeconds = 60;
 constexpr std::chrono::milliseconds kSocketPollInterval(20);
-
-std::vector<char*> PointersTo(std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  pointers.reserve(words.size() + 1);
-  for (std::string& word : words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  return pointers;
-}
 
 // The settings in the caller's environment are not meant for this server.
 std::vector<std::string> EnvironmentWithoutSettings() {

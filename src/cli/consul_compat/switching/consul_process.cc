@@ -16,6 +16,8 @@
 #include <system_error>
 #include <utility>
 
+#include "cli/common/string_pointers.h"
+
 namespace quorate::cli::consul {
 namespace {
 
@@ -25,14 +27,6 @@ constexpr int kExitCannotExecute = 126, kExitBySignal = 128;
 
 bool IsStopSignal(int number) {
   return number == SIGTERM || number == SIGINT;
-}
-
-std::vector<char*> PointersTo(std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  pointers.reserve(words.size() + 1);
-  for (std::string& word : words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  return pointers;
 }
 
 // Returns zero in the child, which has no descriptors but the standard ones.
