@@ -109,9 +109,10 @@ bench: build packages-newest-peers packages-failures
 	@bench/protocols.py
 	@bench/locks.py
 	@tests/conformance/lock_rates.py
+	@tests/conformance/service_times.py
 	@bench/zookeeper.py
 	@bench/consul.py
-	@bench/agents.py
+	@bench/discovery.py
 	@bench/dns.py
 	@bench/spaces.py
 	@bench/cross_space.py

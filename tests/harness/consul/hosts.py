@@ -27,15 +27,17 @@ class Host(Server):
     def start(self, *flags):
         settings = {"node_name": self.name, "data_dir": str(self.data_dir), "bind_addr": self.ip, "client_addr": self.ip,
                     "ports": self.cluster.ports, **self.cluster.settings, **self.settings}
-        if REAL:
+        real = self.cluster.real
+        if real:
             settings |= {"disable_update_check": True, "ports": {**settings["ports"], "serf_wan": -1}, "retry_interval": "1s",
-                         "primary_datacenter": settings.get("datacenter", "dc1"), "performance": {"raft_multiplier": 2, "rpc_hold_timeout": "1s"}}
-        program = [CONSUL] if REAL else [self.binary, "consul"]
+                         "primary_datacenter": settings.get("datacenter", "dc1")}
+            settings.setdefault("performance", {"raft_multiplier": 2, "rpc_hold_timeout": "1s"})
+        program = [CONSUL] if real else [self.binary, "consul"]
         file = self.cluster.directory / f"{self.name}.json"
         file.write_text(json.dumps(settings))
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*program, "agent", "-config-file", file, *flags], stdout=log, stderr=log,
-                                            env=ENVIRONMENT if REAL else None)
+                                            env=ENVIRONMENT if real else None)
         return self
 
     def join(self, *others):
@@ -63,6 +65,8 @@ class Host(Server):
 
 class Hosts(cluster.Cluster):
     """Makes hosts that share `settings`, and kills them at the end of a `with` block."""
+
+    real = REAL  # Whether the hosts run Consul's own program.
 
     def __init__(self, **settings):
         super().__init__(0, start=False)
