@@ -16,6 +16,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync"
@@ -28,9 +29,13 @@ const defaultTimeout = 5 * time.Second
 type Config struct {
 	// Endpoints lists the members, as "host:2379" or "https://host:2379".
 	Endpoints []string
-	// Profile names a file from `quorate credentials create`. It supplies TLS, and Endpoints and Space unless they are
-	// set. Without it and without Endpoints, the variable QUORATE_PROFILE names the file.
+	// Profile names a file from `quorate credentials create`. It supplies TLS. It also supplies the endpoints, Space and
+	// ConsulToken unless they are set. Without it and without Endpoints, the variable QUORATE_PROFILE names the file.
 	Profile string
+	// ConsulEndpoints lists the members' Consul ports, such as "host:8500". RegisterService and FollowService need them.
+	ConsulEndpoints []string
+	// ConsulToken is the token for those ports, if they have ACLs.
+	ConsulToken string
 	// Space selects a space. By default, the client uses the one that the endpoints serve.
 	Space string
 	// User and Password log the client in. Auth tokens are renewed automatically.
@@ -57,6 +62,8 @@ type Client struct {
 	logf                 func(format string, arguments ...any)
 	endsOnRefusal        bool
 	pool                 pool
+	consul               *Client         // The client of the Consul ports, or nil.
+	consulHeader         http.Header     // Set only in that client.
 	closing, closed      context.Context // Done when Close starts, and when it ends.
 	startClose, endClose context.CancelFunc
 	active               sync.WaitGroup // Counts waiters and recipes.
@@ -110,6 +117,11 @@ func New(config Config) (*Client, error) {
 	if c.logf == nil {
 		c.logf = log.Printf
 	}
+	if len(config.ConsulEndpoints) > 0 {
+		if c.consul, err = newConsulClient(config); err != nil {
+			return nil, err
+		}
+	}
 	c.closing, c.startClose = context.WithCancel(context.Background())
 	c.closed, c.endClose = context.WithCancel(context.Background())
 	return c, nil
@@ -136,12 +148,12 @@ func parseEndpoint(endpoint string, useTLS bool) (string, error) {
 // A recipe's function must therefore not call it. Close then cancels open requests and watches. Other locks that are
 // still held are lost, and end with their TTL, because their holders may still be running.
 func (c *Client) Close() error {
-	c.mu.Lock()
-	c.startClose()
-	for _, cancel := range c.cancels {
-		cancel()
+	c.stopRecipes()
+	if c.consul != nil {
+		c.consul.stopRecipes()
+		defer c.consul.Close()
 	}
-	c.mu.Unlock()
+
 	c.active.Wait()
 	ctx, cancel := context.WithTimeout(c.closed, c.timeout)
 	defer cancel()
@@ -149,6 +161,16 @@ func (c *Client) Close() error {
 	c.endClose()
 	c.pool.closeIdle()
 	return nil
+}
+
+// stopRecipes cancels the waiters and the recipes, and refuses new ones.
+func (c *Client) stopRecipes() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.startClose()
+	for _, cancel := range c.cancels {
+		cancel()
+	}
 }
 
 // enter returns a context that Close cancels. Close then waits for the call of leave.

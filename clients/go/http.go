@@ -32,7 +32,7 @@ type object = map[string]any // A JSON object.
 // request holds what the attempts of one request share.
 type request struct {
 	effect       effect
-	path         string
+	method, path string
 	body         object
 	space, token string
 	fences       []Token
@@ -42,14 +42,22 @@ type request struct {
 	// These fields describe the latest attempt.
 	logins []*login
 	sentAt time.Duration
+	index  uint64 // The X-Consul-Index of the answer.
 }
 
 func (c *Client) newRequest(e effect, path string, body object) *request {
-	r := &request{effect: e, path: path, body: body, space: c.space, silenceLimit: minSilenceLimit}
+	r := &request{effect: e, method: http.MethodPost, path: path, body: body, space: c.space, silenceLimit: minSilenceLimit}
 	if e == write {
 		r.minWait = writeSilenceLimit
 	}
 	return r
+}
+
+func (r *request) encodedBody() ([]byte, error) {
+	if r.method == http.MethodGet || r.method == http.MethodDelete {
+		return nil, nil
+	}
+	return json.Marshal(r.body)
 }
 
 func (r *request) header() http.Header {
@@ -73,6 +81,7 @@ type stream struct {
 	cancel  context.CancelFunc
 	body    io.ReadCloser
 	status  int
+	header  http.Header
 	lines   *bufio.Reader
 	silence atomic.Int64 // How long the current read has waited, in nanoseconds.
 	paused  atomic.Bool  // Nothing reads the stream, so silence means nothing.
@@ -86,7 +95,11 @@ func (c *Client) exchange(ctx context.Context, conn *connection, r *request, res
 		return err
 	}
 	defer s.cancel()
-	err = s.receive(response)
+	if c.speaksConsul() {
+		err = s.receiveConsul(response)
+	} else {
+		err = s.receive(response)
+	}
 	if err != nil && err.Code == CodeUnavailable {
 		s.close()
 	} else if _, unread := io.Copy(io.Discard, s.lines); unread != nil || s.ctx.Err() != nil {
@@ -99,7 +112,7 @@ func (c *Client) exchange(ctx context.Context, conn *connection, r *request, res
 
 // open sends a request. If conn is nil, it waits for a connection from the pool.
 func (c *Client) open(ctx context.Context, conn *connection, r *request) (*stream, *Error) {
-	data, err := json.Marshal(r.body)
+	data, err := r.encodedBody()
 	if err != nil {
 		return nil, &Error{Code: CodeInvalidArgument, Message: err.Error(), cause: err}
 	}
@@ -113,22 +126,26 @@ func (c *Client) open(ctx context.Context, conn *connection, r *request) (*strea
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-	post, err := http.NewRequestWithContext(httptrace.WithClientTrace(s.ctx, trace), http.MethodPost,
-		s.url+"/v3/"+r.path, bytes.NewReader(data))
+	root, header := "/v3/", r.header()
+	if c.speaksConsul() {
+		root, header = "/v1/", c.consulHeader
+	}
+	outgoing, err := http.NewRequestWithContext(httptrace.WithClientTrace(s.ctx, trace), r.method,
+		s.url+root+r.path, bytes.NewReader(data))
 	if err != nil {
 		s.close()
 		return nil, &Error{Code: CodeInvalidArgument, Message: err.Error(), cause: err}
 	}
-	post.Header, r.sentAt = r.header(), bootTime()
+	outgoing.Header, r.sentAt = header, bootTime()
 	go s.monitor(r.silenceLimit)
-	response, err := conn.transport.RoundTrip(post)
+	response, err := conn.transport.RoundTrip(outgoing)
 	if err != nil {
 		defer s.close()
 		// The transport dials again for a POST only if it has written no byte of it.
 		return nil, s.broken(err, connected.Load() && !errors.Is(err, errConnectionClosed))
 	}
 	conn.dialed.Store(!response.Close) // Behind a proxy without keep-alive, each request needs a new socket.
-	s.body, s.status, s.lines = response.Body, response.StatusCode, bufio.NewReader(s)
+	s.body, s.status, s.header, s.lines = response.Body, response.StatusCode, response.Header, bufio.NewReader(s)
 	return s, nil
 }
 
@@ -200,12 +217,7 @@ func (s *stream) refusal(line []byte) *Error {
 	parsed := json.Unmarshal(line, target) == nil
 	code := found.Code + found.StreamCode
 	if !parsed || code < CodeCanceled || code > CodeUnauthenticated { // A proxy's JSON may have an HTTP status as its code.
-		message := fmt.Sprintf("%s: HTTP %d %.200q", s.url, s.status, line)
-		if s.status/100 == 4 {
-			forwarded := !refusalStatuses[s.status]
-			return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: forwarded, proxyFailure: forwarded}
-		}
-		return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: true}
+		return s.httpError(line)
 	}
 	err := newError(code, found.Message)
 	err.reason = found.Reason
@@ -214,6 +226,16 @@ func (s *stream) refusal(line []byte) *Error {
 		err.MayHaveHappened = found.MayHaveHappened == nil || *found.MayHaveHappened
 	}
 	return err
+}
+
+// httpError classifies a failure by its HTTP status alone.
+func (s *stream) httpError(text []byte) *Error {
+	message := fmt.Sprintf("%s: HTTP %d %.200q", s.url, s.status, text)
+	if s.status/100 == 4 {
+		forwarded := !refusalStatuses[s.status]
+		return &Error{Code: CodeInvalidArgument, Message: message, MayHaveHappened: forwarded, proxyFailure: forwarded}
+	}
+	return &Error{Code: CodeUnavailable, Message: message, MayHaveHappened: true}
 }
 
 func (s *stream) broken(cause error, sent bool) *Error {

@@ -187,8 +187,11 @@ func (c *Client) probe(endpoint int, limit time.Duration) *Error {
 	ctx, cancel := context.WithTimeout(c.closed, limit)
 	defer cancel()
 	r := c.newRequest(repeatable, "auth/status", object{})
+	if c.speaksConsul() {
+		r = c.newConsulRequest(repeatable, http.MethodGet, consulProbePath, nil)
+	}
 	r.silenceLimit = maxSilenceLimit
-	if err := c.exchange(ctx, c.newConnection(endpoint), r, &struct{}{}); err != nil && err.Code == CodeUnavailable {
+	if err := c.exchange(ctx, c.newConnection(endpoint), r, new(any)); err != nil && err.Code == CodeUnavailable {
 		return err
 	}
 	return nil

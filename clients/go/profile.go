@@ -44,5 +44,11 @@ func withProfile(config Config) (Config, error) {
 	if config.Space == "" {
 		config.Space = settings["space"]
 	}
+	if len(config.ConsulEndpoints) == 0 && settings["consul-endpoints"] != "" {
+		config.ConsulEndpoints = strings.Split(settings["consul-endpoints"], ",")
+	}
+	if config.ConsulToken == "" {
+		config.ConsulToken = settings["consul-token"]
+	}
 	return config, nil
 }

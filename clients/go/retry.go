@@ -35,6 +35,13 @@ func (c *Client) do(ctx context.Context, r *request, response any) *Error {
 	return c.retry(ctx, r, func() *Error { return c.send(ctx, nil, r, response) })
 }
 
+// doWithin is like do, with a timeout.
+func (c *Client) doWithin(ctx context.Context, timeout time.Duration, r *request, response any) *Error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.do(ctx, r, response)
+}
+
 // send is exchange with a login.
 func (c *Client) send(ctx context.Context, conn *connection, r *request, response any) (err *Error) {
 	if r.token, err = c.authToken(ctx, r, c.space); err == nil {

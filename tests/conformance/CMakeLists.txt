@@ -14,11 +14,14 @@ foreach(suite connections recipes operators frameworks)
   quorate_process_test(conformance.${suite} ${suite}_test.py)
   quorate_labelled_test(conformance.${suite}.slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()
+quorate_process_test(conformance.services services_test.py)
+quorate_labelled_test(conformance.services.slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/services_test.py --slow)
 # With MySQL and the current frameworks, which come from conda-forge.
 quorate_labelled_test(conformance.current matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/current_versions_test.py)
 set_tests_properties(conformance.current PROPERTIES SKIP_RETURN_CODE 77)
 # These suites build the same drivers.
 set_tests_properties(conformance conformance.slow conformance.connections conformance.connections.slow conformance.recipes conformance.recipes.slow
+                     conformance.services conformance.services.slow
                      conformance.operators conformance.operators.slow conformance.frameworks conformance.frameworks.slow conformance.current
                      PROPERTIES RESOURCE_LOCK conformance_drivers)
 quorate_process_test(conformance.python python_test.py)

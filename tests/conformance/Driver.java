@@ -15,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -33,6 +34,7 @@ import quorate.Database;
 import quorate.Event;
 import quorate.FencedLock;
 import quorate.Group;
+import quorate.Instance;
 import quorate.Leader;
 import quorate.Listing;
 import quorate.LockOptions;
@@ -43,6 +45,9 @@ import quorate.Recipe;
 import quorate.Registration;
 import quorate.Run;
 import quorate.Schedule;
+import quorate.Service;
+import quorate.ServiceFollower;
+import quorate.ServiceRegistration;
 import quorate.Token;
 import quorate.Transaction;
 import quorate.Watch;
@@ -65,6 +70,7 @@ final class Driver {
   private Watch watch;
   private Group group;
   private Cache cache;
+  private ServiceFollower follower;
   private Recipe recipe;
   private Database ordersParticipant;
   private Connection orders;
@@ -75,6 +81,9 @@ final class Driver {
         ? QuorateClient.fromProfile()
         : QuorateClient.builder(setting("ENDPOINTS")).space(setting("SPACE"));
     builder.login(setting("USER"), setting("PASSWORD")).timeout(TIMEOUT);
+    if (!setting("CONSUL_ENDPOINTS").isEmpty()) {
+      builder.consulEndpoints(setting("CONSUL_ENDPOINTS")).consulToken(setting("CONSUL_TOKEN"));
+    }
     if (file("PASSWORD_FILE") != null) {
       builder.login(() -> new Credentials(setting("USER"), Files.readString(file("PASSWORD_FILE"))));
     }
@@ -178,6 +187,8 @@ final class Driver {
       case "members": return group.members().entrySet().stream().map(Object::toString).collect(Collectors.joining(" "));
       case "recipe": return words(recipe.state());
       case "cached": return cached();
+      case "register-service": return registerService(a);
+      case "instances": return describe(follower.instances());
       default: runWithoutResult(a);
     }
     return "";
@@ -226,10 +237,42 @@ final class Driver {
           throw new IllegalStateException("on purpose");
         }
       });
+      case "follow-service" -> {
+        follower = client.followService(optional(a[1]), optional(a[2]),
+            found -> OUT.println("event instances " + (a[3].equals("count") ? found.size() : describe(found))), ENDLESS);
+        recipe = follower;
+      }
+      case "close-service" -> recipe.close();
       case "churn" -> churn();
       case "connect" -> connect(a[1], a[2]);
       default -> throw new IllegalArgumentException(a[0]);
     }
+  }
+
+  private static String optional(String word) {
+    return word.equals("-") ? "" : word;
+  }
+
+  private static String describe(List<Instance> instances) {
+    List<String> words = new ArrayList<>();
+    for (Instance one : instances) {
+      String meta = new TreeMap<>(one.meta()).entrySet().stream().map(Object::toString).collect(Collectors.joining(","));
+      words.add(String.join("|", one.id(), one.address(), String.valueOf(one.port()), String.join(",", one.tags()), meta));
+    }
+    return String.join(" ", words);
+  }
+
+  private String registerService(String[] a) {
+    Service service = Service.of(optional(a[1]), Integer.parseInt(a[2])).withTtl(seconds(a[3])).withAddress(optional(a[4]));
+    if (!a[5].equals("-")) {
+      service = service.withTags(a[5].split(","));
+    }
+    if (!a[6].equals("-")) {
+      service = service.withMeta(Map.of(a[6].split("=")[0], a[6].split("=")[1]));
+    }
+    ServiceRegistration registration = client.registerService(service);
+    recipe = registration;
+    return registration.id();
   }
 
   private static Schedule schedule(String[] a) {

@@ -38,6 +38,15 @@ def in_parallel(threads, function):
         return list(pool.map(function, range(int(threads))))
 
 
+def optional(word):
+    return "" if word == "-" else word
+
+
+def describe_instances(instances):
+    return " ".join(f"{one.id}|{one.address}|{one.port}|{','.join(one.tags)}|{','.join(map('='.join, sorted(one.meta.items())))}"
+                    for one in instances)
+
+
 class Commands:
     def __init__(self):
         tls = ssl.create_default_context(cafile=setting("CA")) if setting("CA") else None
@@ -45,7 +54,8 @@ class Commands:
             tls.load_cert_chain(setting("CERT"), setting("KEY"))
         self.aio = quorate.aio.Client(setting("ENDPOINTS"), space=setting("SPACE"), user=setting("USER"), password=setting("PASSWORD"), tls=tls,
                                       timeout=int(setting("TIMEOUT_MS")) / 1000, end_recipes_on_refusal=bool(setting("END_ON_REFUSAL")),
-                                      credentials=read_credentials if setting("PASSWORD_FILE") else None)
+                                      credentials=read_credentials if setting("PASSWORD_FILE") else None,
+                                      consul_endpoints=setting("CONSUL_ENDPOINTS"), consul_token=setting("CONSUL_TOKEN"))
         self.client, self.locks, self.is_closing = self.aio.blocking, {}, False
 
     def token(self, name):
@@ -249,6 +259,23 @@ class Commands:
     def cached(self):
         state, listing = "current" if self.copy.is_current else "stale", self.copy.listing()
         return " ".join([state, str(listing.revision), *(f"{item.key.decode()}={item.value.decode()}" for item in listing.items)])
+
+    def register_service(self, name, port, ttl, address, tags, meta):
+        self.last_recipe = self.client.register_service(optional(name), int(port), ttl=int(ttl), address=optional(address),
+                                                        tags=tags.split(",") if optional(tags) else (),
+                                                        meta=dict([meta.split("=")]) if optional(meta) else None)
+        return self.last_recipe.id
+
+    def follow_service(self, name, tag, detail):
+        describe = len if detail == "count" else describe_instances
+        self.follower = self.client.follow_service(optional(name), tag=optional(tag), on_change=lambda found: say("event instances", describe(found)))
+        self.last_recipe = self.follower
+
+    def instances(self):
+        return describe_instances(self.follower.instances())
+
+    def close_service(self):
+        self.last_recipe.close()
 
     def once_per(self, name, period_ms, ttl, length, offset_ms=0, repeats="once"):
         def work(turn):

@@ -3,7 +3,8 @@
 A driver takes its settings from the variables DRIVER_ENDPOINTS, _SPACE, _USER, _PASSWORD, _CA, _CERT, _KEY and _TIMEOUT_MS, which also limits
 `sell`. With _PASSWORD_FILE, it reads the password at each login. _END_ON_REFUSAL and _RECOVERS_ITSELF set those options, and _XA
 selects Java's XA participant. `sell` takes the role _ROLE in PostgreSQL, and calls MariaDB _STOCK_NAME instead of stock.
-Without endpoints, it leaves the connection to the library's profile.
+_CONSUL_ENDPOINTS and _CONSUL_TOKEN set those options. Without endpoints, it leaves the connection to the library's profile.
+The setting `profile` sets QUORATE_PROFILE.
 It runs one command at a time, and answers "ok RESULT..." or "error KIND MESSAGE". It also prints "event STATE" whenever the state of a
 lock changes. LOCK names a lock whose token the command presents, and "-" is an absent value.
 
@@ -42,7 +43,11 @@ The C++ driver lacks these commands:
     once-per NAME PERIOD_MS TTL quick|failing|endless [OFFSET_MS once|repeat]    events: "run PERIOD_START_MS TOKEN"
     lead-paused NAME TTL                              stops its own process; then the event "stop" or "go on" answers whether it still leads
     set-value VALUE                                   changes the value of `join`
-    recipe                                            the state of the last lead, once-per, join or cache
+    register-service NAME PORT TTL ADDRESS TAGS META  the id; TAGS are separated by commas, and META is one NAME=VALUE
+    follow-service NAME TAG all|count                 events: "instances" with the list as below, or with its length
+    instances                                         ID|ADDRESS|PORT|TAGS|META...
+    recipe                                            the state of the last lead, once-per, join, cache, register-service or follow-service
+    close-service                                     closes the last register-service or follow-service
     mutex-lost NAME                                   Go only: what the error matches if the function fails after the longest hold
 
 The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied,
@@ -101,6 +106,8 @@ class Driver:
     def __init__(self, command, endpoints, **settings):
         settings = {"endpoints": endpoints, "timeout_ms": 60_000, **settings}
         variables = {f"DRIVER_{name.upper()}": str(value) for name, value in settings.items()}
+        if "profile" in settings:
+            variables["QUORATE_PROFILE"] = str(settings["profile"])
         self.process = subprocess.Popen(command, env={**os.environ, **variables}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=sys.stderr,
                                         encoding="utf-8")
         self.answers, self.events = queue.Queue(), queue.Queue()

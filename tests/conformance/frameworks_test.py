@@ -13,7 +13,7 @@ import threading
 import urllib.request
 
 from drivers import HERE, JARS, WORK
-from harness.cluster import PATIENCE_SECONDS, ROOT, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, free_ports, run, wait_for
 from scenarios import DATABASE_STEPS, DECISION_STEPS, Library, kill_during_commit, shared
 
 IS_CURRENT = os.environ.get("QUORATE_FRAMEWORKS") == "current"
@@ -100,6 +100,18 @@ def the_library_works_in_gevents_workers():
     subprocess.run([PYTHON, "-c", script, shared().endpoints], env=VARIABLES, check=True, timeout=PATIENCE_SECONDS)
 
 
+def listeners_of_services_run_as_greenlets():
+    script = ("from gevent import get_hub, monkey; monkey.patch_all(); import quorate.testing, queue\n"
+              "with quorate.testing.Server() as server, quorate.Client(server.endpoint, consul_endpoints=server.consul_endpoint) as client:\n"
+              "    lists, hub = queue.Queue(), get_hub()\n"
+              "    client.follow_service('web', on_change=lambda instances: lists.put((get_hub(), len(instances))))\n"
+              "    assert lists.get() == (hub, 0)\n"
+              "    with client.register_service('web', 80):\n"
+              "        assert lists.get() == (hub, 1)\n"
+              "    assert lists.get() == (hub, 0)")
+    subprocess.run([PYTHON, "-c", script], env={**VARIABLES, "QUORATE_BINARY": QUORATE}, check=True, timeout=PATIENCE_SECONDS)
+
+
 def the_library_works_in_the_other_workers_and_under_asgi():
     workers = [gunicorn(*worker, *preload) for worker in (["sync"], ["gthread", "--threads", "4"]) for preload in ([], ["--preload"])]
     count_in_web_servers(*workers, ("uvicorn", "web_app:asgi", "--lifespan", "off"))
@@ -135,6 +147,6 @@ def an_example_that_is_killed_at_each_step_leaves_nothing_in_doubt():
 
 if __name__ == "__main__":
     run([the_library_works_in_gevents_workers, sqlalchemys_sessions_commit_and_abort_as_one, djangos_blocks_and_hooks_follow_the_outcome,
-         springs_transactions_span_its_data_sources],
+         springs_transactions_span_its_data_sources, listeners_of_services_run_as_greenlets],
         slow=[the_library_works_in_the_other_workers_and_under_asgi, each_example_commits,
               an_example_that_is_killed_at_each_step_leaves_nothing_in_doubt])

@@ -12,6 +12,7 @@ import sys
 import threading
 
 from harness.cluster import PATIENCE_SECONDS, ROOT, run, wait_for
+from harness.consul.servers import Quorate
 from harness.spaces import SpacesCluster
 
 sys.path.insert(0, str(ROOT / "clients/python/src"))
@@ -176,6 +177,52 @@ def recipes_run_as_tasks_with_asyncio():
         asyncio.run(asyncio.wait_for(scenario(quorate.aio.Client(cluster.endpoints, timeout=PATIENCE_SECONDS)), PATIENCE_SECONDS))
 
 
+def services_work_with_asyncio_and_a_busy_listener_skips_to_the_newest_list():
+    async def scenario(client):
+        lists = asyncio.Queue()
+        raises(TypeError, lambda: client.follow_service("web", on_change=lists.put))
+        raises(TypeError, lambda: client.register_service("web", 80, tags="blue"))
+        async with client.follow_service("web", tag="blue", on_change=lists.put_nowait) as follower:
+            assert await lists.get() == []
+            async with client.register_service("web", 80, address="10.0.0.7", tags=["blue"], meta={"zone": "a"}) as registration:
+                assert await lists.get() == follower.instances() == [quorate.Instance(registration.id, "10.0.0.7", 80, ("blue",), {"zone": "a"})]
+                assert registration.state is follower.state is quorate.RecipeState.WORKING
+            assert await lists.get() == [] and registration.state is quorate.RecipeState.ENDED
+
+            for count in (1, 2, 3):  # These calls block the loop, so the listener cannot run.
+                client.blocking.register_service("web", count, tags=["blue"])
+                wait_for("the follower", lambda: len(follower.instances()) == count)
+            assert len(await lists.get()) == 3 and lists.empty()
+        await client.aclose()
+
+    with Quorate(1) as cluster:
+        server = cluster.members[0]
+        raises(ValueError, lambda: quorate.Client(cluster.endpoints, consul_endpoints=server.address, consul_token="a\r\nb"))
+        client = quorate.aio.Client(cluster.endpoints, consul_endpoints=[server.address], timeout=PATIENCE_SECONDS)
+        asyncio.run(asyncio.wait_for(scenario(client), PATIENCE_SECONDS))
+        assert server.get("catalog/service/web").good == []
+
+
+def a_forked_child_has_instances_of_its_own():
+    def child():
+        assert registration.state is follower.state is quorate.RecipeState.ENDED
+        raises(quorate.QuorateError, follower.instances)
+        client.register_service("web", 81)
+        assert sorted(instance.port for instance in client.follow_service("web").instances()) == [80, 81]
+        for inherited in (registration, follower, client):
+            inherited.close()
+
+    with Quorate(1) as cluster, quorate.Client(cluster.endpoints, consul_endpoints=cluster.members[0].address, timeout=PATIENCE_SECONDS) as client:
+        registration, follower = client.register_service("web", 80, ttl=3600), client.follow_service("web")
+        process = multiprocessing.get_context("fork").Process(target=child)
+        process.start()
+        process.join(PATIENCE_SECONDS)
+        assert process.exitcode == 0
+        assert [entry["ServiceID"] for entry in cluster.members[0].get("catalog/service/web").good] == [registration.id]
+        registration.close()
+        wait_for("the parent's follower", lambda: follower.instances() == [])
+
+
 def the_libraries_and_the_chart_carry_the_version_of_the_project():
     version = re.search(r"project\(quorate VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     for file, text in (("clients/python/pyproject.toml", f'version = "{version}"'), ("clients/java/pom.xml", f"<version>{version}</version>"),
@@ -188,4 +235,5 @@ def the_libraries_and_the_chart_carry_the_version_of_the_project():
 if __name__ == "__main__":
     run([asyncio_tasks_lock_watch_and_withdraw_when_cancelled, any_bytes_are_keys_and_misuse_is_refused,
          no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold, recipes_run_as_tasks_with_asyncio,
-         a_block_may_end_on_another_thread_or_at_exit, the_libraries_and_the_chart_carry_the_version_of_the_project])
+         a_block_may_end_on_another_thread_or_at_exit, services_work_with_asyncio_and_a_busy_listener_skips_to_the_newest_list,
+         a_forked_child_has_instances_of_its_own, the_libraries_and_the_chart_carry_the_version_of_the_project])

@@ -6,7 +6,8 @@ import re
 import subprocess
 
 from drivers import command_of, go_variables
-from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, Cluster, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, ROOT, run, wait_for
+from harness.consul.servers import Quorate
 from harness.spaces import b64
 from scenarios import HOUR, gateway_scenario
 
@@ -146,15 +147,16 @@ def the_programs_in_the_readmes_print_what_they_show(library):
     language = library.language
     readme = (ROOT / "clients" / language / "README.md").read_text()
     programs = re.findall(rf"^```{language}\n((?:(?!```).)*)```\n\n```text\n(.*?)```", readme, re.MULTILINE | re.DOTALL)
-    assert len(programs) >= 7, "the first example, five recipes and the server for tests"
+    assert len(programs) >= 8, "the first example, six programs with recipes, and the server for tests"
     file_name = {"python": "main.py", "go": "main.go", "java": "Main.java"}[language]
     command = ["go", "run"] if language == "go" else command_of(language)[:-1]
     variables = {**go_variables(), "QUORATE_BINARY": os.path.abspath(QUORATE)}
-    with Cluster(1) as cluster:
+    with Quorate(1) as cluster:
         cluster.wait_for_locks()
         for source, expected in programs:
             file = cluster.directory / file_name
-            file.write_text(source.replace("127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579", cluster.endpoints))
+            source = source.replace("127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579", cluster.endpoints)
+            file.write_text(source.replace("127.0.0.1:8500", cluster.members[0].address))
             done = subprocess.run([*command, file], env=variables, capture_output=True, text=True, timeout=PATIENCE_SECONDS)
             assert (done.returncode, done.stdout) == (0, expected), source + done.stdout + done.stderr
 

@@ -15,9 +15,11 @@ import (
 	"quorate.example/quorate"
 )
 
-// Server is a cluster of one member, on a loopback port and in a temporary directory.
+// Server is a cluster of one member, on loopback ports and in a temporary directory.
 type Server struct {
 	Endpoint string
+	// ConsulEndpoint is the port for Config.ConsulEndpoints. It needs no token.
+	ConsulEndpoint string
 	// Client is connected to the server, and is closed with it.
 	Client *quorate.Client
 
@@ -37,13 +39,13 @@ func Start(t testing.TB) *Server {
 
 // NewServer runs $QUORATE_BINARY, or else quorate from the PATH, and waits up to a minute until locks work.
 func NewServer() (*Server, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	addresses, err := freeAddresses(2)
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{Endpoint: listener.Addr().String()}
-	listener.Close()
-	if s.Client, err = quorate.New(quorate.Config{Endpoints: []string{s.Endpoint}}); err != nil {
+	s := &Server{Endpoint: addresses[0], ConsulEndpoint: addresses[1]}
+	config := quorate.Config{Endpoints: []string{s.Endpoint}, ConsulEndpoints: []string{s.ConsulEndpoint}}
+	if s.Client, err = quorate.New(config); err != nil {
 		return nil, err
 	}
 	directory, err := os.MkdirTemp("", "quorate-")
@@ -52,7 +54,7 @@ func NewServer() (*Server, error) {
 	}
 	running, kill := context.WithCancel(context.Background())
 	var output bytes.Buffer
-	command := serveCommand(running, directory, s.Endpoint)
+	command := s.serveCommand(running, directory)
 	command.Stdout, command.Stderr = &output, &output
 	exited := make(chan struct{})
 	go func() {
@@ -80,12 +82,25 @@ func (s *Server) Close() {
 	s.stop()
 }
 
-func serveCommand(ctx context.Context, directory, endpoint string) *exec.Cmd {
+// freeAddresses keeps each port open until it has all of them, so that they differ.
+func freeAddresses(count int) (addresses []string, _ error) {
+	for len(addresses) < count {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer listener.Close()
+		addresses = append(addresses, listener.Addr().String())
+	}
+	return addresses, nil
+}
+
+func (s *Server) serveCommand(ctx context.Context, directory string) *exec.Cmd {
 	binary := os.Getenv("QUORATE_BINARY")
 	if binary == "" {
 		binary = "quorate"
 	}
-	command := exec.CommandContext(ctx, binary, "serve", "--data-dir", directory, "--listen-etcd", endpoint)
+	command := exec.CommandContext(ctx, binary, "serve", "--data-dir", directory, "--listen-etcd", s.Endpoint, "--listen-consul", s.ConsulEndpoint)
 	command.Env = []string{} // Settings for a real cluster must not reach this server.
 	for _, variable := range os.Environ() {
 		if !strings.HasPrefix(variable, "QUORATE_") && !strings.HasPrefix(variable, "ETCD_") {

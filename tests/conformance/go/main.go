@@ -274,6 +274,7 @@ func main() {
 	config := quorate.Config{
 		Endpoints: strings.Fields(strings.ReplaceAll(setting("ENDPOINTS"), ",", " ")), Space: setting("SPACE"), User: setting("USER"),
 		Password: setting("PASSWORD"), Timeout: timeout, EndRecipesOnRefusal: setting("END_ON_REFUSAL") != "",
+		ConsulEndpoints: strings.Fields(strings.ReplaceAll(setting("CONSUL_ENDPOINTS"), ",", " ")), ConsulToken: setting("CONSUL_TOKEN"),
 		Logf: func(format string, arguments ...any) { fmt.Fprintf(os.Stderr, "go: "+format+"\n", arguments...) },
 	}
 	if file := setting("PASSWORD_FILE"); file != "" {

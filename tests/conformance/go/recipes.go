@@ -180,7 +180,7 @@ func runRecipe(command string, a []string) (result any, err error) {
 			return nil
 		}, options...)
 	default:
-		panic("unknown command " + command)
+		return runService(command, a)
 	}
 	return "", err
 }

@@ -15,14 +15,15 @@ from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockB
 from ._lock import Lock, Mutex
 from ._recipes import Recipe, RecipeState, Turn
 from ._registration import Registration
+from ._services import Instance, ServiceFollower, ServiceRegistration
 from ._session import LockState
 from ._transaction import Outcome, Transaction
 from ._values import Event, KeyValue, Leader, Listing, Token
 from ._watch import Watch
 
 __all__ = [
-    "AlreadyCommitted", "Branch", "Cache", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "Group", "KeyValue",
-    "Leader", "Listing", "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Mutex", "Outcome", "OutcomeUnknown", "PartialRollback",
-    "PostgreSQL", "QuorateError", "Recipe", "RecipeState", "Registration", "Token", "Transaction", "TransactionAborted", "Turn", "Unavailable",
-    "Watch",
+    "AlreadyCommitted", "Branch", "Cache", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "Group", "Instance",
+    "KeyValue", "Leader", "Listing", "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Mutex", "Outcome", "OutcomeUnknown", "PartialRollback",
+    "PostgreSQL", "QuorateError", "Recipe", "RecipeState", "Registration", "ServiceFollower", "ServiceRegistration", "Token", "Transaction",
+    "TransactionAborted", "Turn", "Unavailable", "Watch",
 ]

@@ -4,11 +4,12 @@ import os
 import ssl
 import threading
 import weakref
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TypeVar
 
 from ._cache import Cache, Group
 from ._cluster import Cluster, Credentials
+from ._consul import ConsulCluster
 from ._core import Core
 from ._databases import Database
 from ._draft import Draft, transact
@@ -19,6 +20,7 @@ from ._once_per import OncePer
 from ._profile import read_profile
 from ._recipes import Job, Lead, Recipe, Turn, running_recipe
 from ._registration import Registration
+from ._services import OnInstances, ServiceFollower, ServiceRegistration
 from ._tickets import LockOptions
 from ._transaction import Outcome, Transaction, outcome_of
 from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
@@ -28,9 +30,15 @@ T = TypeVar("T")
 
 
 def _close_idle_connections(cores: dict[int, Core]) -> None:
-    if core := cores.get(os.getpid()):
+    core = cores.get(os.getpid())
+    while core:
         core.cluster.pool.keeps_idle = False
         call_soon(core.cluster.pool.close_idle)
+        core = core.consul
+
+
+def _parse_endpoints(endpoints: str | Sequence[str], tls: ssl.SSLContext | None) -> list[Endpoint]:
+    return [Endpoint(address.strip(), tls) for address in (endpoints.split(",") if isinstance(endpoints, str) else endpoints)]
 
 
 class Client:
@@ -40,7 +48,7 @@ class Client:
 
     Args:
         endpoints: The members, as a list or separated by commas: "host:2379" or "https://host:2379". The first request connects.
-        profile: A file from `quorate credentials create`. It supplies `tls`, and the endpoints and the space unless they are given.
+        profile: A file from `quorate credentials create`. It supplies `tls`, and the endpoints, the space and the token unless they are given.
             Without it and without endpoints, the variable QUORATE_PROFILE names the file.
         space: The space to use. By default, the one that the endpoints serve.
         user: The user to log in as, with `password`. Auth tokens are renewed automatically.
@@ -48,19 +56,26 @@ class Client:
         timeout: The seconds that a request may take, including failover.
         credentials: Returns a user and a password for each login, in place of `user` and `password`. It runs on another thread.
         end_recipes_on_refusal: Let a refusal end lead(), once_per() and observe() also after their start.
+        consul_endpoints: The members' Consul ports, such as "host:8500". register_service() and follow_service() need them.
+        consul_token: The token for those ports, if they have ACLs.
     """
 
     def __init__(self, endpoints: str | Sequence[str] = (), *, profile: str | os.PathLike[str] = "", space: str = "", user: str = "",
                  password: str = "", tls: ssl.SSLContext | None = None, timeout: float = 5.0, credentials: Credentials | None = None,
-                 end_recipes_on_refusal: bool = False) -> None:
+                 end_recipes_on_refusal: bool = False, consul_endpoints: str | Sequence[str] = (), consul_token: str = "") -> None:
         if not endpoints and not profile:
             profile = os.environ.get("QUORATE_PROFILE", "")
         if profile:
             settings = read_profile(profile)
             endpoints, space, tls = endpoints or settings.endpoints, space or settings.space, settings.tls
+            consul_endpoints, consul_token = consul_endpoints or settings.consul_endpoints, consul_token or settings.consul_token
         if not endpoints:
             raise ValueError("a client needs at least one endpoint, or a profile")
-        self._endpoints = [Endpoint(address.strip(), tls) for address in (endpoints.split(",") if isinstance(endpoints, str) else endpoints)]
+        if not (consul_token.isascii() and consul_token.isprintable()):
+            raise ValueError("a Consul token has only printable ASCII characters")
+
+        self._endpoints = _parse_endpoints(endpoints, tls)
+        self._consul_endpoints, self._consul_token = _parse_endpoints(consul_endpoints or (), tls), consul_token
         self._space, self._timeout = space, timeout
         self._credentials: dict[str, tuple[str, str] | Credentials] = {space: credentials or (user, password)} if credentials or user else {}
         self._end_recipes_on_refusal = end_recipes_on_refusal
@@ -117,6 +132,25 @@ class Client:
     def group(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None, timeout: float = math.inf) -> Group:
         """Like cache(), for keys that processes register."""
         return Group(self._core(), prefix, Listener(on_change) if on_change else None)._start_blocking(timeout)
+
+    def register_service(self, name: str, port: int, *, address: str = "", tags: Iterable[str] = (), meta: Mapping[str, str] | None = None,
+                         ttl: int = 10, timeout: float = math.inf) -> ServiceRegistration:
+        """Adds an instance of a service, and keeps it until the registration is closed. Returns once the instance is registered.
+
+        Args:
+            address: Where others reach the instance. The default is this process's address, as the cluster sees it.
+            ttl: The seconds that the instance stays healthy after this process dies, from 2 to 86,400.
+        """
+        return ServiceRegistration(self._core(), name, port, address, tags, meta, ttl)._start_blocking(timeout)
+
+    def follow_service(self, name: str, *, tag: str = "", on_change: OnInstances | None = None, timeout: float = math.inf) -> ServiceFollower:
+        """Lists the healthy instances of a service, and keeps that list current.
+
+        Args:
+            tag: Count only the instances that have this tag.
+            on_change: Gets the first list and then each different one, on another thread. If it is slow, it skips to the newest list.
+        """
+        return ServiceFollower(self._core(), name, tag, on_change, Listener)._start_blocking(timeout)
 
     # Locks
 
@@ -215,7 +249,8 @@ class Client:
         process = os.getpid()
         if process not in self._cores:
             cluster = Cluster(self._endpoints, self._space, self._timeout, self._credentials)
-            self._cores.setdefault(process, Core(cluster, self._end_recipes_on_refusal))
+            consul = Core(ConsulCluster(self._consul_endpoints, self._consul_token, self._timeout), False) if self._consul_endpoints else None
+            self._cores.setdefault(process, Core(cluster, self._end_recipes_on_refusal, consul))
         return self._cores[process]
 
     def _is_own_recipe_calling(self) -> bool:

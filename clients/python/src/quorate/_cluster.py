@@ -17,6 +17,7 @@ from ._values import Json
 SILENCE_SECONDS, SILENCE_SECONDS_MAX = 2.5, 20.0
 SILENCE_SECONDS_OF_WRITE = 8.0
 LOGIN_SECONDS = 60.0
+GATEWAY_HEADERS = {"Grpc-Metadata-Hasleader": "true", "quorate-heartbeat-ms": "1000"}
 Credentials = Callable[[], tuple[str, str]]  # Returns a user and a password.
 
 
@@ -33,7 +34,9 @@ class Request:
     effect: Effect = Effect.REPEATABLE
     deadline: float | None = None  # By time.monotonic(). The default is the client's timeout.
     headers: Mapping[str, str] = dataclasses.field(default_factory=dict)
+    method: str = "POST"
     is_long_poll: bool = False
+    retries: bool = True  # If false, an outage fails the request after one attempt.
     survives_close: bool = False
     login_space: str | None = None  # Set if the request is the login to this space.
     renewal_attempt: int | None = None  # Set for a renewal, whose session does the retrying.
@@ -56,7 +59,7 @@ class Cluster:
 
     def __init__(self, endpoints: Sequence[Endpoint], space: str, timeout: float, credentials: dict[str, tuple[str, str] | Credentials]) -> None:
         self.space, self.timeout = space, timeout
-        self.pool = ConnectionPool(endpoints, space_header(space))
+        self.pool = ConnectionPool(endpoints, self._probe)
         self.is_closed = False
         self.on_close: set[Callable[[], None]] = set()
         self.recovery_checks: set[tuple[str, bool]] = set()  # The arguments that have passed check_recovery().
@@ -132,17 +135,12 @@ class Cluster:
                 self._tokens = {space: token for space, token in self._tokens.items() if token != tokens.get(space)}
                 continue
             is_unsafe = request.uncertain and request.effect is Effect.WRITE
-            if failure.code != Code.UNAVAILABLE or is_unsafe or request.renewal_attempt is not None:
+            if failure.code != Code.UNAVAILABLE or is_unsafe or not request.retries:
                 raise error_for(failure.code, failure.message, failure.reason) from failure.__cause__
             logged_in_again = False
             await backoff.pause()
 
     async def _attempt(self, request: Request, tokens: Mapping[str, str]) -> Json:
-        body, headers = request.body, {**space_header(self.space if request.login_space is None else request.login_space), **request.headers}
-        if tokens.get(self.space):
-            headers["Authorization"] = tokens[self.space]
-        if "parts" in body:
-            body = {**body, "parts": [{**part, "token": tokens[part["space"]]} for part in body["parts"]]}
         if request.renewal_attempt is None:
             connection = await self.pool.take(request.is_long_poll)
         else:
@@ -150,8 +148,7 @@ class Cluster:
         request.connection = connection
         self._limit_silence(request, connection)
         try:
-            connection.send(request.path, body, headers)
-            response = await connection.receive(whole=request.on_stream is None)
+            response = await self._exchange(connection, request, tokens)
             if request.on_stream:
                 request.on_stream(connection, response)
                 request.connection = None
@@ -163,6 +160,20 @@ class Cluster:
             raise
         self.pool.put_back(connection)
         return response
+
+    async def _exchange(self, connection: Connection, request: Request, tokens: Mapping[str, str]) -> Json:
+        space = self.space if request.login_space is None else request.login_space
+        body, headers = request.body, {**GATEWAY_HEADERS, **space_header(space), **request.headers}
+        if tokens.get(self.space):
+            headers["Authorization"] = tokens[self.space]
+        if "parts" in body:
+            body = {**body, "parts": [{**part, "token": tokens[part["space"]]} for part in body["parts"]]}
+
+        connection.send(request.method, "/v3/" + request.path, body, headers)
+        return await connection.receive(whole=request.on_stream is None)
+
+    async def _probe(self, connection: Connection) -> None:
+        await self._exchange(connection, Request("auth/status", {}), {})
 
     def _limit_silence(self, request: Request, connection: Connection) -> None:
         def tolerates_silence() -> bool:

@@ -27,10 +27,10 @@ def _finish_releases() -> None:
 
 
 class Core:
-    """The state of one client in one process."""
+    """The state of one client in one process. `consul` has the connections to the Consul ports, and the recipes that use them."""
 
-    def __init__(self, cluster: Cluster, ends_recipes_on_refusal: bool) -> None:
-        self.cluster, self.tickets = cluster, Tickets(cluster)
+    def __init__(self, cluster: Cluster, ends_recipes_on_refusal: bool, consul: "Core | None" = None) -> None:
+        self.cluster, self.tickets, self.consul = cluster, Tickets(cluster), consul
         self.ends_recipes_on_refusal = ends_recipes_on_refusal
         self.recipes: set[asyncio.Task[None]] = set()
         self._closing: asyncio.Task[None] | None = None
@@ -48,10 +48,15 @@ class Core:
         for recipe in self.recipes:
             if not recipe.cancelling():
                 recipe.cancel()
+        if self.consul:
+            await self.consul.close(wait=False)
+
         if self.recipes:
             await asyncio.wait(self.recipes)
         self.cluster.close()
         await self.tickets.wait_for_releases()
+        if self.consul:
+            await self.consul.close(wait=True)
 
     async def guard(self, lock: str, prefix: Data) -> None:
         await self.cluster.call("locks/guard", {"name": lock, "prefix": encode(prefix)}, Effect.DEDUPLICATED)

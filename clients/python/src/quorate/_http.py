@@ -1,4 +1,4 @@
-"""Sends single requests over one connection to the JSON gateway. The standard library has no HTTP client for asyncio."""
+"""Sends single requests over one connection. The standard library has no HTTP client for asyncio."""
 import asyncio
 import contextlib
 import json
@@ -15,7 +15,6 @@ from ._receive_buffer import ReceiveBuffer
 from ._threads import original
 from ._values import Json
 
-COMMON_HEADERS = "Grpc-Metadata-Hasleader: true\r\nquorate-heartbeat-ms: 1000\r\n"
 HEAD_BYTES_MAX = 1 << 16
 REFUSAL_STATUSES = (404, 405, 413, 414, 421, 431)  # They concern the target or the size. A proxy may send others after forwarding a request.
 SLOWEST_BYTES_PER_SECOND = 1 << 15
@@ -74,6 +73,7 @@ class Connection:
 
         # The progress of the response.
         self._status = 0  # Zero until the head is read.
+        self._headers: dict[str, str] = {}  # Names and values are in lower case.
         self._is_chunked = self._is_in_trailers = self._keeps_alive = self._has_ended = False
         self._bytes_left: float = 0  # Of the body, or of the current chunk.
         self._body = bytearray()
@@ -89,11 +89,11 @@ class Connection:
                 self._transport.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
             self._transport.abort()
 
-    def send(self, path: str, body: Json, headers: Mapping[str, str]) -> None:
-        data = json.dumps(body).encode()
+    def send(self, method: str, target: str, body: Json | None, headers: Mapping[str, str]) -> None:
+        data = b"" if body is None else json.dumps(body).encode()
         if not "".join(headers.values()).isprintable():
             raise ValueError("a header has a control character")
-        head = f"POST /v3/{path} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(data)}\r\n{COMMON_HEADERS}"
+        head = f"{method} {target} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(data)}\r\n"
         head += "".join([f"{name}: {value}\r\n" for name, value in headers.items()]) + "\r\n"
 
         self._status, self._is_reusable, self._has_ended = 0, False, False
@@ -101,24 +101,39 @@ class Connection:
         self._transport.write(head.encode() + data)
 
     async def receive(self, whole: bool) -> Json:
-        """Returns the next message of the response. If `whole` is true, reads the response to its end."""
-        try:
-            while (line := self._take_message(whole)) is None:
-                await self._wait_for_data()
-        except (OSError, EOFError, ValueError) as error:
-            text = "the connection was closed" if isinstance(error, EOFError) else error
-            raise AttemptFailed(Code.UNAVAILABLE, f"{self.endpoint.address}: {text}", True) from error
+        """Returns the next message of the JSON gateway. If `whole` is true, reads the response to its end."""
+        line = await self._read(lambda: self._take_message(whole))
         try:
             message = json.loads(line)
             if self._status != 200 or "error" in message:
                 raise self._failure(message["error"] if isinstance(message["error"], dict) else message)
             result: Json = message.get("result", message)
         except (ValueError, KeyError, TypeError, AttributeError):
-            text = f"{self.endpoint.address}: HTTP {self._status} {line[:200]!r}" if line else f"{self.endpoint.address} ended the response"
-            code = Code.INVALID_ARGUMENT if 400 <= self._status < 500 else Code.UNAVAILABLE
-            is_refusal = self._status in REFUSAL_STATUSES
-            raise AttemptFailed(code, text, not is_refusal, "" if is_refusal else FROM_PROXY) from None
+            raise self.http_error(line) from None
         return result
+
+    async def receive_response(self) -> tuple[int, Mapping[str, str], bytes]:
+        """Returns the status, the headers in lower case, and the whole body."""
+        body = await self._read(self._take_body)
+        return self._status, self._headers, body
+
+    def http_error(self, body: bytes) -> AttemptFailed:
+        """Classifies the current response by its status alone."""
+        has_ended_silently = self._status == 200 and not body
+        text = self.endpoint.address + (" ended the response" if has_ended_silently else f": HTTP {self._status} {body[:200]!r}")
+        code = Code.INVALID_ARGUMENT if 400 <= self._status < 500 else Code.UNAVAILABLE
+        is_refusal = self._status in REFUSAL_STATUSES
+        return AttemptFailed(code, text, not is_refusal, "" if is_refusal else FROM_PROXY)
+
+    async def _read(self, take: Callable[[], bytes | None]) -> bytes:
+        """Waits for data until `take` has a result."""
+        try:
+            while (data := take()) is None:
+                await self._wait_for_data()
+        except (OSError, EOFError, ValueError) as error:
+            text = "the connection was closed" if isinstance(error, EOFError) else error
+            raise AttemptFailed(Code.UNAVAILABLE, f"{self.endpoint.address}: {text}", True) from error
+        return data
 
     def _failure(self, error: Json) -> AttemptFailed:
         code = Code(error.get("code") or error["grpc_code"])
@@ -141,6 +156,17 @@ class Connection:
         del self._body[:len(self._body) if whole else len(line) + 1]
         return line
 
+    def _take_body(self) -> bytes | None:
+        """Returns the whole body, or None if more data is needed."""
+        if not self._status and not self._parse_head():
+            return None
+        self._parse_body()
+        if not self._has_ended:
+            return None
+        body = bytes(self._body)
+        self._body.clear()
+        return body
+
     def _parse_head(self) -> bool:
         head = self._received.take_until(b"\r\n\r\n", HEAD_BYTES_MAX)
         if head is None:
@@ -149,7 +175,7 @@ class Connection:
         headers = {name: value.strip() for name, _, value in [line.partition(":") for line in lines]}
         version, status, *_ = status_line.split()
 
-        self._status = int(status)
+        self._status, self._headers = int(status), headers
         self._keeps_alive = version == "http/1.1" and "close" not in headers.get("connection", "")
         self._is_chunked, self._is_in_trailers = headers.get("transfer-encoding") == "chunked", False
         self._bytes_left = 0 if self._is_chunked else int(headers["content-length"]) if "content-length" in headers else math.inf

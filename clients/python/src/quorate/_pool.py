@@ -3,7 +3,7 @@ import asyncio
 import collections
 import itertools
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
 from ._errors import Code
 from ._http import AttemptFailed, Connection, Endpoint
@@ -17,10 +17,11 @@ DIAL_SECONDS_MIN, DIAL_SECONDS_MAX = 1.0, 16.0
 class ConnectionPool:
     """Each failover starts a new generation. Connections of an earlier one are not reused, and their failures cause no further failover."""
 
-    def __init__(self, endpoints: Sequence[Endpoint], probe_headers: Mapping[str, str]) -> None:
+    def __init__(self, endpoints: Sequence[Endpoint], probe: Callable[[Connection], Awaitable[None]]) -> None:
+        """`probe` makes a request that needs a majority."""
         self.last_failure = ""
         self.keeps_idle = True
-        self._endpoints, self._probe_headers = endpoints, probe_headers
+        self._endpoints, self._send_probe = endpoints, probe
         self._generation = 0
         self._dial_seconds = DIAL_SECONDS_MIN
         self._dialer: asyncio.Task[None] | None = None
@@ -125,9 +126,8 @@ class ConnectionPool:
         return connection
 
     async def _probe(self, connection: Connection) -> None:
-        connection.send("auth/status", {}, self._probe_headers)
         try:
-            await connection.receive(whole=True)
+            await self._send_probe(connection)
         except AttemptFailed as failure:
             if failure.code == Code.UNAVAILABLE:  # Any other refusal shows that the member works.
                 raise

@@ -9,6 +9,8 @@ class Profile(NamedTuple):
     endpoints: str
     space: str
     tls: ssl.SSLContext
+    consul_endpoints: str
+    consul_token: str
 
 
 def read_profile(path: str | os.PathLike[str]) -> Profile:
@@ -24,4 +26,4 @@ def read_profile(path: str | os.PathLike[str]) -> Profile:
         tls.load_cert_chain(path)
     except ssl.SSLError as error:
         raise ValueError(f"the key or the certificates in the profile {path} are damaged: {error}") from error
-    return Profile(settings["endpoints"], settings.get("space", ""), tls)
+    return Profile(settings["endpoints"], settings.get("space", ""), tls, settings.get("consul-endpoints", ""), settings.get("consul-token", ""))

@@ -125,7 +125,7 @@ class Session:
     async def _renew(self, attempt: int) -> None:
         sent_at = boot_time()
         deadline = time.monotonic() + min(self.time_at(LOST_AFTER) - sent_at, RENEWAL_SECONDS_MAX)
-        response = await self.cluster.send(Request("lease/keepalive", {"ID": self.lease}, deadline=deadline, renewal_attempt=attempt))
+        response = await self.cluster.send(Request("lease/keepalive", {"ID": self.lease}, deadline=deadline, retries=False, renewal_attempt=attempt))
         with self._mutex:
             if int(response.get("TTL", 0)) <= 0:
                 self._loss = QuorateError(Code.NOT_FOUND, "the session has ended")

@@ -12,7 +12,7 @@ import math
 import os
 import ssl
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from . import _client
@@ -25,6 +25,7 @@ from ._loop import call_soon, clean_up, in_thread, logger, run_async
 from ._once_per import OncePer
 from ._recipes import Job, Lead, Recipe, Turn, running_recipe
 from ._registration import Registration
+from ._services import OnInstances, ServiceFollower, ServiceRegistration
 from ._session import LockState
 from ._tickets import LockOptions, Ticket, Tickets
 from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
@@ -225,9 +226,10 @@ class Client:
 
     def __init__(self, endpoints: str | Sequence[str] = (), *, profile: str | os.PathLike[str] = "", space: str = "", user: str = "",
                  password: str = "", tls: ssl.SSLContext | None = None, timeout: float = 5.0, credentials: Credentials | None = None,
-                 end_recipes_on_refusal: bool = False) -> None:
+                 end_recipes_on_refusal: bool = False, consul_endpoints: str | Sequence[str] = (), consul_token: str = "") -> None:
         self.blocking = _client.Client(endpoints, profile=profile, space=space, user=user, password=password, tls=tls, timeout=timeout,
-                                       credentials=credentials, end_recipes_on_refusal=end_recipes_on_refusal)
+                                       credentials=credentials, end_recipes_on_refusal=end_recipes_on_refusal, consul_endpoints=consul_endpoints,
+                                       consul_token=consul_token)
         self._core = self.blocking._core
 
     async def __aenter__(self) -> "Client":
@@ -278,6 +280,14 @@ class Client:
 
     def group(self, prefix: Data, *, on_change: Callable[[Event], object] | None = None) -> contextlib.AbstractAsyncContextManager[Group]:
         return _running(Group(self._core(), prefix, _on_this_loop(on_change) if on_change else None), math.inf)
+
+    def register_service(self, name: str, port: int, *, address: str = "", tags: Iterable[str] = (), meta: Mapping[str, str] | None = None,
+                         ttl: int = 10) -> contextlib.AbstractAsyncContextManager[ServiceRegistration]:
+        return _running(ServiceRegistration(self._core(), name, port, address, tags, meta, ttl), math.inf)
+
+    def follow_service(self, name: str, *, tag: str = "",
+                       on_change: OnInstances | None = None) -> contextlib.AbstractAsyncContextManager[ServiceFollower]:
+        return _running(ServiceFollower(self._core(), name, tag, on_change, _on_this_loop), math.inf)
 
     @contextlib.asynccontextmanager
     async def lock(self, name: str, *, ttl: int = 10, wait: float | None = None, owner: str = "", shared: bool = False, permits: int | None = None,

@@ -13,17 +13,18 @@ __all__ = ["Server"]
 
 
 class Server:
-    """Starts one member on a free port of the loopback interface. As a context manager, it is stopped on exit, and its data is removed.
+    """Starts one member on free ports of the loopback interface. As a context manager, it is stopped on exit, and its data is removed.
 
-    The program is $QUORATE_BINARY, or `quorate` on the PATH. Pass `endpoint` to a client.
+    The program is $QUORATE_BINARY, or `quorate` on the PATH. Pass `endpoint` to a client, and for services also `consul_endpoint`.
     """
 
     def __init__(self, *, timeout: float = 60.0) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as unused:
-            self.endpoint = f"127.0.0.1:{unused.getsockname()[1]}"
+        with socket.create_server(("127.0.0.1", 0)) as first, socket.create_server(("127.0.0.1", 0)) as second:
+            self.endpoint, self.consul_endpoint = (f"127.0.0.1:{unused.getsockname()[1]}" for unused in (first, second))
         self._directory = tempfile.TemporaryDirectory(prefix="quorate-")
         self._log = pathlib.Path(self._directory.name, "log")
-        command = [os.environ.get("QUORATE_BINARY", "quorate"), "serve", "--data-dir", f"{self._directory.name}/data", "--listen-etcd", self.endpoint]
+        command = [os.environ.get("QUORATE_BINARY", "quorate"), "serve", "--data-dir", f"{self._directory.name}/data", "--listen-etcd", self.endpoint,
+                   "--listen-consul", self.consul_endpoint]
         variables = {name: value for name, value in os.environ.items() if not name.startswith(("QUORATE_", "ETCD_"))}
         with self._log.open("wb") as log:
             self._process = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

@@ -23,8 +23,8 @@ final class Call {
 
   final Kind kind;
   final Limit limit;
-  final Map<String, String> headers =
-      new HashMap<>(Map.of("Grpc-Metadata-Hasleader", "true", "quorate-heartbeat-ms", "1000"));
+  final Map<String, String> headers;
+  long silenceMillis = 2_500; // After this much silence, the first attempt has failed.
   int silentAttempts; // Only the timer uses it.
   long sentAt; // When the last attempt was sent, by BootClock.
   private final Cluster cluster;
@@ -35,6 +35,7 @@ final class Call {
     this.cluster = cluster;
     this.kind = kind;
     this.limit = limit;
+    headers = new HashMap<>(cluster.headers);
     setHeader("quorate-space", Json.percentEncode(cluster.space));
   }
 
@@ -89,9 +90,18 @@ final class Call {
     return Json.number(exchange.receive(true), "TTL") > 0;
   }
 
+  /** Makes one attempt on a Consul port. */
+  ConsulApi.Answer askConsul(String method, String path, String body) {
+    return askConsulOn(cluster.pool.take(limit, kind == Kind.LONG_POLL), method, path, body);
+  }
+
   /** Tests a new connection, which joins the pool if it passes. */
   void probe(HttpConnection connection) {
-    openOn(connection, "auth/status", new JsonObject()).receive(true);
+    if (cluster.speaksConsul) {
+      askConsulOn(connection, "GET", ConsulApi.PROBE_PATH, "");
+    } else {
+      openOn(connection, "auth/status", new JsonObject()).receive(true);
+    }
   }
 
   /** Returns the auth token for a space, after a login if necessary. It may be empty. */
@@ -112,7 +122,16 @@ final class Call {
   }
 
   private Exchange openOn(HttpConnection connection, String path, JsonObject body) {
+    return start(connection, "POST", "/v3/" + path, body.toString());
+  }
+
+  private ConsulApi.Answer askConsulOn(
+      HttpConnection connection, String method, String path, String body) {
+    return start(connection, method, "/v1/" + path, body).receiveFromConsul();
+  }
+
+  private Exchange start(HttpConnection connection, String method, String target, String body) {
     sentAt = BootClock.nanos();
-    return new Exchange(cluster, this, connection, path, body);
+    return new Exchange(cluster, this, connection, method, target, body);
   }
 }

@@ -16,6 +16,9 @@ import javax.net.ssl.SSLContext;
 
 /** Holds what the parts of one client share, and ends them in order. Thread-safe. */
 final class Cluster {
+  private static final Map<String, String> GATEWAY_HEADERS =
+      Map.of("Grpc-Metadata-Hasleader", "true", "quorate-heartbeat-ms", "1000");
+
   /** Encloses the limit of every request. It is cancelled when the client has closed. */
   final Limit lifetime = new Limit(Limit.FOREVER);
   /** Encloses the limits of waiters and recipes. It is cancelled when the client starts to close. */
@@ -28,10 +31,24 @@ final class Cluster {
   final String space;
   final Duration timeout;
   final boolean endsRecipesOnRefusal;
+  final boolean speaksConsul; // The endpoints are Consul ports, and not JSON gateways.
+  final Map<String, String> headers; // Every request has these.
   volatile String lastFailure = "no member answered"; // Explains a timeout.
 
-  Cluster(List<String> endpoints, String space, SSLContext tls, Duration timeout,
+  static Cluster ofGateways(List<String> endpoints, String space, SSLContext tls, Duration timeout,
       boolean endsRecipesOnRefusal) {
+    return new Cluster(endpoints, space, tls, timeout, endsRecipesOnRefusal, null);
+  }
+
+  static Cluster ofConsulPorts(
+      List<String> endpoints, String token, SSLContext tls, Duration timeout) {
+    return new Cluster(endpoints, "", tls, timeout, false, token);
+  }
+
+  private Cluster(List<String> endpoints, String space, SSLContext tls, Duration timeout,
+      boolean endsRecipesOnRefusal, String consulToken) {
+    speaksConsul = consulToken != null;
+    headers = speaksConsul ? ConsulApi.headers(consulToken) : GATEWAY_HEADERS;
     this.endsRecipesOnRefusal = endsRecipesOnRefusal;
     this.space = space;
     this.timeout = Duration.ofNanos(Limit.nanos(timeout));

@@ -8,6 +8,7 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.util.Objects;
+import java.util.function.Supplier;
 
 /**
  * One attempt of a {@link Call} on one connection, and the messages of its response. One thread may
@@ -16,7 +17,6 @@ import java.util.Objects;
  * <p>A failure is an {@link OutcomeUnknownException} if the member may have executed the request.
  */
 final class Exchange implements AutoCloseable {
-  private static final long SILENCE_MILLIS = 2_500;
   private static final long MISSED_HEARTBEAT_MILLIS = 1_500;
   private static final long WRITE_SILENCE_MILLIS = 8_000;
   private static final int MAX_DOUBLINGS = 3;
@@ -30,7 +30,8 @@ final class Exchange implements AutoCloseable {
   private boolean ended;
 
   /** Sends the request. */
-  Exchange(Cluster cluster, Call call, HttpConnection connection, String path, JsonObject body) {
+  Exchange(Cluster cluster, Call call, HttpConnection connection, String method, String target,
+      String body) {
     this.cluster = cluster;
     this.call = call;
     this.connection = connection;
@@ -38,7 +39,7 @@ final class Exchange implements AutoCloseable {
     connection.silentMillis.set(0);
     cluster.workers.addTick(tick);
     try {
-      connection.post("/v3/" + path, call.headers, body.toString());
+      connection.send(method, target, call.headers, body);
     } catch (IOException | GeneralSecurityException | RuntimeException e) {
       throw broken(e);
     }
@@ -58,9 +59,41 @@ final class Exchange implements AutoCloseable {
     } catch (IOException | RuntimeException e) {
       throw broken(e);
     }
+    String message = Objects.toString(line, "without a message");
+    return conclude(() -> decode(message), isLast);
+  }
+
+  /** Returns the answer of a Consul port, or null if that port has refused a probe. */
+  ConsulApi.Answer receiveFromConsul() {
+    byte[] body;
+    try {
+      body = connection.readAllBytes();
+    } catch (IOException | RuntimeException e) {
+      throw broken(e);
+    }
+    return conclude(() -> decodeFromConsul(body), true);
+  }
+
+  /** Classifies the connection's current response by its status alone. */
+  static QuorateException httpError(HttpConnection connection, String body) {
+    int status = connection.status;
+    // These statuses refuse a request's target or size. A proxy may send others after forwarding the request.
+    boolean refused = switch (status) {
+      case 404, 405, 413, 414, 421, 431 -> true;
+      default -> false;
+    };
+    QuorateException failure =
+        QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
+            String.format("%s: HTTP %d %.200s", connection.endpoint, status, body), !refused);
+    failure.fromProxy = !refused;
+    return failure;
+  }
+
+  /** Decodes a message, and tells the pool what the message says about the connection. */
+  private <T> T conclude(Supplier<T> decoder, boolean isLast) {
     waiting = false;
     try {
-      return decode(Objects.toString(line, "without a message"));
+      return decoder.get();
     } catch (QuorateException e) {
       if (e.code() == Code.UNAVAILABLE || call.kind == Call.Kind.PROBE) {
         cluster.pool.reportFailure(connection);
@@ -96,11 +129,12 @@ final class Exchange implements AutoCloseable {
   /** Counts silence in ticks, so that a pause of this JVM is not blamed on the member. */
   private synchronized void supervise() {
     long silence = waiting && !ended ? connection.silentMillis.addAndGet(Workers.TICK_MILLIS) : 0;
-    long allowed = SILENCE_MILLIS << Math.min(call.silentAttempts, MAX_DOUBLINGS);
+    long allowed = call.silenceMillis << Math.min(call.silentAttempts, MAX_DOUBLINGS);
     if (call.limit.hasEnded()) {
       // A client with a short timeout must also leave a silent member.
       boolean timedOut = call.limit.remainingNanos() <= 0 && call.kind != Call.Kind.LONG_POLL;
-      boolean suspect = timedOut || silence >= MISSED_HEARTBEAT_MILLIS;
+      boolean missedHeartbeat = !cluster.speaksConsul && silence >= MISSED_HEARTBEAT_MILLIS;
+      boolean suspect = timedOut || missedHeartbeat;
       if (!ended && (suspect || call.kind == Call.Kind.PROBE)) {
         fail();
       }
@@ -128,6 +162,17 @@ final class Exchange implements AutoCloseable {
     return failure.withOutcome(true);
   }
 
+  private ConsulApi.Answer decodeFromConsul(byte[] body) {
+    try {
+      return ConsulApi.decode(connection, body);
+    } catch (QuorateException e) {
+      if (call.kind == Call.Kind.PROBE && e.code() != Code.UNAVAILABLE) {
+        return null; // A refusal also shows that the member works.
+      }
+      throw e;
+    }
+  }
+
   private JsonObject decode(String line) {
     int status = connection.status;
     JsonObject error;
@@ -140,16 +185,7 @@ final class Exchange implements AutoCloseable {
       error = status == 200 ? message.getAsJsonObject("error") : message;
       code = Code.values()[error.get(status == 200 ? "grpc_code" : "code").getAsInt()];
     } catch (RuntimeException notOfTheGateway) {
-      // These statuses refuse a request's target or size. A proxy may send others after forwarding the request.
-      boolean refused = switch (status) {
-        case 404, 405, 413, 414, 421, 431 -> true;
-        default -> false;
-      };
-      QuorateException failure =
-          QuorateException.of(status / 100 == 4 ? Code.INVALID_ARGUMENT : Code.UNAVAILABLE,
-              String.format("%s: HTTP %d %.200s", connection.endpoint, status, line), !refused);
-      failure.fromProxy = !refused;
-      throw failure;
+      throw httpError(connection, line);
     }
     if (call.kind == Call.Kind.PROBE && code != Code.UNAVAILABLE) {
       return error; // A refusal also shows that the member works.

@@ -32,6 +32,7 @@ final class HttpConnection extends InputStream {
   final AtomicLong silentMillis = new AtomicLong(); // Exchange counts, and each read resets.
   volatile boolean keepAlive;
   int status;
+  Map<String, String> fields; // The headers of the current response.
   private final SSLContext tls;
   private final SocketChannel channel; // Unlike a plain socket, it reacts to interrupts.
   private InputStream in;
@@ -47,12 +48,12 @@ final class HttpConnection extends InputStream {
   }
 
   /** Connects if necessary, sends a request, and reads the headers of the response. */
-  void post(String path, Map<String, String> headers, String body)
+  void send(String method, String target, Map<String, String> headers, String body)
       throws IOException, GeneralSecurityException {
     if (in == null) {
       connect();
     }
-    StringBuilder request = new StringBuilder("POST " + path + " HTTP/1.1\r\n");
+    StringBuilder request = new StringBuilder(method + " " + target + " HTTP/1.1\r\n");
     request.append("Host: " + endpoint.getRawAuthority() + "\r\n");
     headers.forEach((name, value) -> request.append(name + ": " + value + "\r\n"));
     request.append("Content-Length: " + Json.utf8(body).length + "\r\n\r\n");
@@ -131,7 +132,7 @@ final class HttpConnection extends InputStream {
   private void readHeaders() throws IOException {
     String[] start = readLine().split(" ");
     status = Integer.parseInt(start[1]);
-    Map<String, String> fields = readFields();
+    fields = readFields();
     keepAlive = start[0].equals("HTTP/1.1") && !"close".equalsIgnoreCase(fields.get("Connection"));
     moreChunks = "chunked".equalsIgnoreCase(fields.get("Transfer-Encoding"));
     String length = fields.getOrDefault("Content-Length", String.valueOf(Long.MAX_VALUE));
@@ -139,12 +140,12 @@ final class HttpConnection extends InputStream {
   }
 
   private Map<String, String> readFields() throws IOException {
-    Map<String, String> fields = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+    Map<String, String> read = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     for (String line = readLine(); !line.isEmpty(); line = readLine()) {
       String[] field = line.split(":", 2);
-      fields.put(field[0], field[1].strip());
+      read.put(field[0], field[1].strip());
     }
-    return fields;
+    return read;
   }
 
   private String readLine() throws IOException {

@@ -9,7 +9,8 @@ import java.util.Map;
 import javax.net.ssl.SSLContext;
 
 /** The content of a profile. docs/dev/client-libraries.md defines the format. */
-record Profile(String endpoints, String space, SSLContext tls) {
+record Profile(String endpoints, String space, SSLContext tls, String consulEndpoints,
+    String consulToken) {
   static Profile read(Path file) {
     String text;
     try {
@@ -31,6 +32,7 @@ record Profile(String endpoints, String space, SSLContext tls) {
           file + " is not a profile in UTF-8, because it has no line `endpoints = ...`");
     }
     String space = settings.getOrDefault("space", "");
-    return new Profile(endpoints, space, PemFiles.load(file, file, file));
+    return new Profile(endpoints, space, PemFiles.load(file, file, file),
+        settings.getOrDefault("consul-endpoints", ""), settings.getOrDefault("consul-token", ""));
   }
 }

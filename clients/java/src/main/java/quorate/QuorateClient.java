@@ -30,6 +30,8 @@ public final class QuorateClient implements AutoCloseable {
   /** Collects the settings of a client. */
   public static final class Builder {
     private final List<String> endpoints;
+    private List<String> consulEndpoints = List.of();
+    private String consulToken = "";
     private String space = "";
     private Callable<Credentials> credentials; // Null without a login.
     private boolean endsRecipesOnRefusal;
@@ -44,6 +46,19 @@ public final class QuorateClient implements AutoCloseable {
     /** Selects a space. By default, the client uses the one that the endpoints serve. */
     public Builder space(String space) {
       this.space = Objects.requireNonNull(space);
+      return this;
+    }
+
+    /** Lists the members' Consul ports, such as "host:8500". The recipes for services need them. */
+    public Builder consulEndpoints(String... ports) {
+      String joined = String.join(",", ports);
+      consulEndpoints = joined.isEmpty() ? List.of() : List.of(joined.split(","));
+      return this;
+    }
+
+    /** Sets the token for the Consul ports, if they have ACLs. */
+    public Builder consulToken(String token) {
+      consulToken = Objects.requireNonNull(token);
       return this;
     }
 
@@ -94,19 +109,23 @@ public final class QuorateClient implements AutoCloseable {
 
     /** Returns the client. The first request connects. */
     public QuorateClient build() {
-      Cluster cluster = new Cluster(endpoints, space, tls, timeout, endsRecipesOnRefusal);
+      Cluster cluster = Cluster.ofGateways(endpoints, space, tls, timeout, endsRecipesOnRefusal);
       if (credentials != null) {
         cluster.setLogin(space, credentials);
       }
-      return new QuorateClient(cluster, new RecoveryCheck(cluster, recoversItself));
+      Cluster consul = consulEndpoints.isEmpty()
+          ? null : Cluster.ofConsulPorts(consulEndpoints, consulToken, tls, timeout);
+      return new QuorateClient(cluster, consul, new RecoveryCheck(cluster, recoversItself));
     }
   }
 
   private final Cluster cluster;
+  private final Cluster consul; // Null without Consul endpoints.
   private final RecoveryCheck recovery;
 
-  private QuorateClient(Cluster cluster, RecoveryCheck recovery) {
+  private QuorateClient(Cluster cluster, Cluster consul, RecoveryCheck recovery) {
     this.cluster = cluster;
+    this.consul = consul;
     this.recovery = recovery;
   }
 
@@ -115,10 +134,11 @@ public final class QuorateClient implements AutoCloseable {
     return new Builder(List.of(String.join(",", endpoints).split(",")));
   }
 
-  /** Takes the endpoints, the space and TLS from a file of {@code quorate credentials create}. */
+  /** Takes the settings for the connections from a file of {@code quorate credentials create}. */
   public static Builder fromProfile(Path file) {
     Profile profile = Profile.read(file);
-    return builder(profile.endpoints()).space(profile.space()).tls(profile.tls());
+    return builder(profile.endpoints()).space(profile.space()).tls(profile.tls())
+        .consulEndpoints(profile.consulEndpoints()).consulToken(profile.consulToken());
   }
 
   /** Uses the profile that the variable QUORATE_PROFILE names. */
@@ -142,7 +162,16 @@ public final class QuorateClient implements AutoCloseable {
 
   /** Like {@link #close()}, but after the timeout the recipes' locks are left to expire. */
   public void close(Duration timeout) {
+    if (consul == null) {
+      cluster.close(timeout);
+      return;
+    }
+
+    // The instances are removed while the other recipes stop, so both share the timeout.
+    Limit limit = new Limit(timeout);
+    consul.accepting.cancel();
     cluster.close(timeout);
+    consul.close(Duration.ofNanos(limit.remainingNanos()));
   }
 
   /** Waits for an exclusive lock. Locks are not reentrant. An interrupt withdraws the request. */
@@ -220,6 +249,34 @@ public final class QuorateClient implements AutoCloseable {
 
   public Group group(String prefix, Consumer<Event> listener, Duration timeout) {
     return new Group(prefix, cache(prefix, listener, timeout));
+  }
+
+  /** Keeps an instance of a service while this process lives. Returns once it is registered. */
+  public ServiceRegistration registerService(Service service) {
+    return registerService(service, Limit.FOREVER);
+  }
+
+  public ServiceRegistration registerService(Service service, Duration timeout) {
+    return Recipe.establish(new ServiceRegistration(consulFor(service.name()), service), timeout);
+  }
+
+  /** Keeps a local list of the healthy instances of a service. Returns once they are listed. */
+  public ServiceFollower followService(String name) {
+    return followService(name, "");
+  }
+
+  /** Unless the tag is empty, only instances with that tag count. */
+  public ServiceFollower followService(String name, String tag) {
+    return followService(name, tag, instances -> {}, Limit.FOREVER);
+  }
+
+  /**
+   * The listener gets the first list and then each different one, on a worker thread. If it is
+   * slow, it skips to the newest list.
+   */
+  public ServiceFollower followService(
+      String name, String tag, Consumer<List<Instance>> listener, Duration timeout) {
+    return Recipe.establish(new ServiceFollower(consulFor(name), name, tag, listener), timeout);
   }
 
   /** Waits until this client leads the election. Others can read the value. Close to resign. */
@@ -358,6 +415,18 @@ public final class QuorateClient implements AutoCloseable {
   /** Returns the outcome of a {@link Transaction}. The store keeps outcomes for a day. */
   public Outcome outcome(String transactionId) {
     return Outcome.of(cluster.call("dtx/get", Json.object("id", transactionId)));
+  }
+
+  private Cluster consulFor(String service) {
+    if (consul == null) {
+      throw new QuorateException(Code.FAILED_PRECONDITION,
+          "services need the cluster's Consul endpoints: use a profile from `quorate credentials "
+              + "create NAME --service SERVICE`, or call the builder's consulEndpoints");
+    }
+    if (service.isEmpty()) {
+      throw new QuorateException(Code.INVALID_ARGUMENT, "a service needs a name");
+    }
+    return consul;
   }
 
   private JsonObject write(String path, JsonObject body, Token... fences) {

@@ -12,12 +12,16 @@ import java.util.stream.Stream;
 /** A throw-away member on the loopback interface, for an application's own tests. */
 public final class TestServer implements AutoCloseable {
   private final String endpoint;
+  private final String consulEndpoint;
   private final Path directory;
   private Process process;
 
   private TestServer() throws IOException {
-    try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
-      endpoint = "127.0.0.1:" + free.getLocalPort();
+    InetAddress loopback = InetAddress.getByName("127.0.0.1");
+    try (ServerSocket first = new ServerSocket(0, 1, loopback);
+        ServerSocket second = new ServerSocket(0, 1, loopback)) {
+      endpoint = "127.0.0.1:" + first.getLocalPort();
+      consulEndpoint = "127.0.0.1:" + second.getLocalPort();
     }
     directory = Files.createTempDirectory("quorate");
   }
@@ -39,6 +43,11 @@ public final class TestServer implements AutoCloseable {
     return endpoint;
   }
 
+  /** Returns the address to pass to {@link QuorateClient.Builder#consulEndpoints}. */
+  public String consulEndpoint() {
+    return consulEndpoint;
+  }
+
   /** Kills the member, and deletes its data. */
   @Override
   public void close() throws IOException {
@@ -54,7 +63,8 @@ public final class TestServer implements AutoCloseable {
     Path log = directory.resolve("log");
     ProcessBuilder builder = new ProcessBuilder(
         System.getenv().getOrDefault("QUORATE_BINARY", "quorate"), "serve",
-        "--data-dir", directory.resolve("data").toString(), "--listen-etcd", endpoint);
+        "--data-dir", directory.resolve("data").toString(), "--listen-etcd", endpoint,
+        "--listen-consul", consulEndpoint);
     builder.environment().keySet().removeIf(name -> name.matches("(QUORATE|ETCD)_.*"));
     process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).start();
     Limit limit = new Limit(Duration.ofMinutes(1));
