@@ -27,7 +27,9 @@ void WriteCheckToRegister(frontend::consul::Output& out, const coord::consul::Ch
 
 void WriteServiceWithoutName(frontend::consul::Output& out, const coord::consul::Service& service) {
   out.Text("ID", service.id).Tags("Tags", service.tags);
-  out.Text("Address", service.address).Signed("Port", service.port).Map("Meta", service.meta);
+  out.Text("Address", service.address);
+  out.Signed("Port", service.ports.empty() ? service.port : 0);  // A registration must not have both.
+  frontend::consul::WritePorts(out, "Ports", service).Map("Meta", service.meta);
   out.Bool("EnableTagOverride", service.tag_override);
   out.Object("Weights").Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
   out.Object("TaggedAddresses");

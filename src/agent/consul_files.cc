@@ -63,6 +63,9 @@ void WriteCheckType(frontend::consul::Output& out, const coord::consul::Check& c
   out.Number("TTL", definition.ttl_ns).Number("DeregisterCriticalServiceAfter", definition.deregister_after_ns);
   out.Signed("SuccessBeforePassing", definition.successes_before_passing);
   out.Signed("FailuresBeforeCritical", definition.failures_before_critical);
+  const std::int64_t failures_before_warning = frontend::consul::FailuresBeforeWarning(definition);
+  if (failures_before_warning != definition.failures_before_critical)
+    out.Signed("FailuresBeforeWarning", failures_before_warning);
   out.Signed("OutputMaxSize", definition.output_max).End();
 }
 
@@ -138,7 +141,7 @@ Status ConsulFiles::ReadEntries(const char* folder, const AgentState& state, Ent
     } else if (is_check) {
       ReadStoredCheck(stored.root(), file, &entry);
     } else {
-      entry.service = frontend::consul::ParseService(stored["Service"]);
+      entry.service = frontend::consul::ParseStoredService(stored["Service"]);
       frontend::consul::RejectMeshFields(stored["Service"]);
     }
 

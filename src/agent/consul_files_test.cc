@@ -9,6 +9,7 @@
 #include <fstream>
 
 #include "env/posix/asio_executor.h"
+#include "env/posix/text_file.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/agent_responses.h"
 #include "toolkit/consul/definitions.h"
@@ -111,6 +112,20 @@ TEST_F(ConsulFilesTest, DeregisteredAndConfiguredServicesHaveNoFile) {
   }
 }
 
+TEST_F(ConsulFilesTest, NamedPortsAreWrittenWithoutAPortAndReadBack) {
+  const coord::consul::Service service{.id = "web", .name = "web", .port = 2, .ports = {{"a", 1}, {"b", 2, true}}};
+  Restart(Start::kAfterQuorate);
+  Register(EntryKey::OfService("web"), {.service = service});
+  std::filesystem::remove_all(directory_ + "/agent");
+
+  const LocalEntry* read = Restart(Start::kAfterConsul).Find(EntryKey::OfService("web"));
+
+  ASSERT_NE(read, nullptr);
+  EXPECT_EQ(Pack(read->service).bytes, Pack(service).bytes);
+  // Consul would not start if the file had both.
+  EXPECT_THAT(*env::ReadTextFile(directory_ + "/" + kWebFile), testing::HasSubstr(R"("Port":0,"Ports":[)"));
+}
+
 TEST_F(ConsulFilesTest, EveryKindOfCheckIsReadBackFromItsFile) {
   std::vector<coord::consul::Check> checks{frontend::consul::MaintenanceCheck("", "", "why")};
   for (const std::string fields :
@@ -120,6 +135,7 @@ TEST_F(ConsulFilesTest, EveryKindOfCheckIsReadBackFromItsFile) {
         R"("HTTP": "http://a/", "Interval": "1s", "DisableRedirects": true, "SuccessBeforePassing": 2)",
         R"("TCP": "a:1", "Interval": "1s", "TCPUseTLS": true, "TLSSkipVerify": true)",
         R"("UDP": "a:1", "Interval": "1s", "FailuresBeforeCritical": 3)",
+        R"("TCP": "a:1", "Interval": "1s", "FailuresBeforeCritical": 3, "FailuresBeforeWarning": 2)",
         R"("GRPC": "a:1", "Interval": "1s", "GRPCUseTLS": true)", R"("AliasNode": "other", "AliasService": "db")"})
     checks.push_back(*frontend::consul::ParseAgentCheck(R"({"Name": "Check", )" + fields + "}"));
 

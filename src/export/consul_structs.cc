@@ -85,10 +85,14 @@ PackedMap ToConsulStruct(const api::Service& service) {
   PackedMap addresses;
   for (const api::TaggedAddress& tagged : service.tagged_addresses)
     addresses.Struct(tagged.tag, PackedMap().Text("Address", tagged.address).Signed("Port", tagged.port));
+  std::vector<PackedMap> ports;
+  for (const api::NamedPort& named : service.ports)
+    ports.emplace_back().Text("Name", named.name).Signed("Port", named.port).Bool("Default", named.is_default);
 
   PackedMap out;
   out.Text("ID", service.id).Text("Service", service.name).List("Tags", tags).Map("Meta", service.meta);
-  out.Text("Address", service.address).Signed("Port", service.port);
+  // A Consul that does not know Ports skips them, and keeps the default port.
+  out.Text("Address", service.address).Signed("Port", service.port).Structs("Ports", ports);
   if (!service.tagged_addresses.empty()) out.Struct("TaggedAddresses", addresses);
   out.Struct("Weights",
              PackedMap().Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning));

@@ -6,6 +6,7 @@ src/server/consul/checks/network_policy_test.cc covers the policy for other netw
 import concurrent.futures
 import json
 import os
+import queue
 import signal
 import socket
 import ssl
@@ -247,6 +248,48 @@ def consecutive_check_failures_end_sessions_and_remove_the_service():
         assert not server.get(f"session/info/{session}").good
 
 
+def failures_before_warning_turns_a_check_into_a_warning_first():
+    """The target holds each probe until the test gives it a status code, so that the test sees the result of every probe."""
+    codes = {f"/{runner}": queue.Queue() for runner in ("member", "catalog", "agent", "file")}
+    answers = {path: lambda _, path=path: codes[path].get(timeout=600) for path in codes}
+    with Quorate(flags=LOOPBACK) as servers, CheckTarget(answers) as web:
+        server, file = servers.members[0], servers.directory / "check.hcl"
+        fields = {"Interval": "1s", "Timeout": "10m", "FailuresBeforeWarning": 2, "FailuresBeforeCritical": 3}
+        file.write_text(f'check {{ name = "file"\nhttp = "{web.url}/file"\ninterval = "1s"\ntimeout = "10m"\n'
+                        'failures_before_warning = 2\nfailures_before_critical = 3 }')
+        with Agent(servers, "--config-file", file) as agent:
+            for wrong in ({"FailuresBeforeWarning": 4}, {"FailuresBeforeCritical": 0}):
+                check = {"Name": "wrong", "HTTP": web.url, **fields, **wrong}
+                for refused in (server.put("agent/check/register", check), agent.put("agent/service/register", {"Name": "wrong", "Check": check}),
+                                server.put("catalog/register", {"Node": "n1", "SkipNodeUpdate": True, "Check": {
+                                    "Name": "wrong", "Definition": {"HTTP": web.url, **fields, **wrong}}})):
+                    assert refused.code == 400 and "can't be higher than FailuresBeforeCritical" in refused.text, refused.text
+
+            server.put("agent/check/register", {"Name": "member", "HTTP": web.url + "/member", **fields}).good
+            agent.put("agent/check/register", {"Name": "agent", "HTTP": web.url + "/agent", **fields}).good
+            register(server, "far", Check={"Name": "catalog", "Definition": {"HTTP": web.url + "/catalog", **fields}})
+            for done, (code, status) in enumerate([(200, "passing"), (500, "passing"), (500, "warning"), (500, "critical")], 1):
+                for waiting in codes.values():
+                    waiting.put(code)
+                for node, name in (("n1", "member"), ("far", "catalog"), ("host", "agent"), ("host", "file")):
+                    wait_for("the next probe", lambda: len(web.calls[f"/{name}"]) > done)
+                    wait_for_check(server, node, name, status)
+        for waiting in codes.values():
+            waiting.put(500)
+
+
+def critical_check_does_not_become_a_warning_after_a_restart():
+    with Quorate(flags=LOOPBACK) as servers, CheckTarget(otherwise=500) as web:
+        server = servers.members[0]
+        check = {"Name": "c", "HTTP": web.url, "Interval": "1s", "FailuresBeforeWarning": 1, "FailuresBeforeCritical": 1000}
+        server.put("agent/check/register", check).good
+        wait_for_check(server, "n1", "c", "critical", "500")
+        server.kill()
+        wait_for("its return", server.start().healthy)
+        web.wait_for_more("/", 3)
+        same(checks_of(server, "n1")["c"]["Status"], "critical")
+
+
 class DistributedChecks:
     """Registers thirty HTTP checks in the catalog, for the nodes to divide among themselves."""
 
@@ -294,6 +337,6 @@ if __name__ == "__main__":
          checks_of_hanging_or_endless_targets_are_bounded, checks_connect_only_to_the_allowed_networks,
          without_check_networks_only_alias_checks_run, checks_are_divided_among_nodes_and_reassigned_on_failure,
          http_checks_follow_redirects_by_the_rules_of_go, disable_redirects_is_shown_and_read_from_an_agents_files,
-         without_check_networks_the_output_and_the_doctor_name_the_cause],
-        slow=[without_check_networks_on_three_members_the_cause_is_named,
+         without_check_networks_the_output_and_the_doctor_name_the_cause, failures_before_warning_turns_a_check_into_a_warning_first],
+        slow=[critical_check_does_not_become_a_warning_after_a_restart, without_check_networks_on_three_members_the_cause_is_named,
               consecutive_check_failures_end_sessions_and_remove_the_service, frozen_leader_and_node_without_check_networks_get_no_checks])

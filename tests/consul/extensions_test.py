@@ -133,7 +133,7 @@ def fields_of_newer_consul_clients_are_accepted_or_rejected():
         member = servers.members[0]
         here = {"Namespace": "default", "Partition": "default"}
         service = {"Name": "web", "Kind": "typical", "Locality": {"Region": "east"}, "Ports": [], **here,
-                   "Check": {"TTL": "1h", "FailuresBeforeWarning": 2, "TCPUseTLS": False, "TLSServerName": "", **here}}
+                   "Check": {"TTL": "1h", "FailuresBeforeWarning": 2, "FailuresBeforeCritical": 3, "TCPUseTLS": False, "TLSServerName": "", **here}}
         same([member.put("agent/service/register", service | other).code for other in ({}, {"Namespace": "x"}, {"Partition": "x"})], [200, 400, 400])
         same(len(member.get("health/service/web?ns=default&partition=default&merge-central-config").good), 1)
         same([member.get(f"catalog/nodes?{other}=x").code for other in ("ns", "partition")], [400, 400])

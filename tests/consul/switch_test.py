@@ -211,7 +211,7 @@ def unknown_fields_are_refused_on_every_route():
             refused = server.call("PUT", path, body)
             assert refused.code == 400 and "unknown field" in refused.text, (body, refused.text)
 
-        for wrong in ({"Prot": 80}, {"Ports": [{"Name": "http", "Port": 80}]}, {"SocketPath": "/run/web.sock"}):
+        for wrong in ({"Prot": 80}, {"Ports": [{"Name": "http", "Prot": 80, "Default": True}]}, {"SocketPath": "/run/web.sock"}):
             entry = {"Service": "wrong", **wrong}
             for path, body in (("catalog/register", {"Node": "db", "Address": "10.0.0.1", "Service": entry}),
                                ("txn", [{"Service": {"Verb": "set", "Node": "db", "Service": entry}}]),

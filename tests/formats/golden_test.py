@@ -313,6 +313,21 @@ def both_versions_of_the_consul_snapshot_file_are_restored():
             assert restored == [{"Interval": "1h0m0s", **definition} for definition in definitions], name
 
 
+def named_ports_of_a_consul_service_are_restored():
+    with Cluster(1, start=False) as cluster:
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        cluster.members[0].start("--listen-consul", address)
+        wait_for("Consul's port", lambda: consul(address, "catalog/nodes"))
+        with Connection(address) as connection:
+            answer = connection.call("PUT", "snapshot", (HERE / "consul-ports-1.snap").read_bytes())
+        assert answer.code == 200, answer.text
+
+        instance, = consul(address, "health/service/web")
+        assert instance["Service"]["Port"] == 8080, instance
+        assert instance["Service"]["Ports"] == [{"Name": "metrics", "Port": 9090, "Default": False}, {"Name": "http", "Port": 8080, "Default": True}]
+        assert instance["Checks"][0]["Definition"] == {"Interval": "1h0m0s", "TCP": "192.0.2.1:1"}, instance
+
+
 def a_standby_of_an_earlier_build_is_opened_and_promoted():
     with Cluster(1, protocol="raft", start=False) as cluster:
         member = cluster.members[0]
@@ -375,7 +390,8 @@ if __name__ == "__main__":
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together,
-         both_versions_of_the_consul_snapshot_file_are_restored, rows_in_the_dead_lists_of_an_earlier_build_stay_dead,
+         both_versions_of_the_consul_snapshot_file_are_restored, named_ports_of_a_consul_service_are_restored,
+         rows_in_the_dead_lists_of_an_earlier_build_stay_dead,
          a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),

@@ -229,6 +229,26 @@ TEST(ConsulStateTest, LoginRecordsFailBelowTheirFeatureLevel) {
   }
 }
 
+TEST(ConsulStateTest, EncodingOfNamedPortsIsStable) {
+  const Service service{.node = "a", .id = "b", .port = 1, .ports = {{"c", 1, true}, {"d", 2}}};
+  ExpectRow(service, 6, "02016101620000000200000202000000020163020101640400");
+}
+
+TEST(ConsulStateTest, ServiceWithNamedPortsFailsBelowItsFeatureLevel) {
+  MachineHarness state;
+  const auto applies = [&state](const Operation& operation) {
+    return DecodeOutcome(std::get<ConsulChanged>(state.Apply(EncodeOperations({operation})).body)).failures.empty();
+  };
+  const Service service{.node = "n", .id = "web", .name = "web", .port = 80, .ports = {{"http", 80, true}}};
+  for (const std::uint32_t level : {kNamedPortsLevel - 1, kNamedPortsLevel}) {
+    state.Apply(RaiseFeatureLevel{level, {}});
+    EXPECT_TRUE(applies(Op(Verb::kSet, Node{"n"})));
+    EXPECT_TRUE(applies(Op(Verb::kSet, Service{"n", "web", "web"})));
+    for (const Verb verb : {Verb::kGet, Verb::kSet, Verb::kImport, Verb::kDelete})
+      EXPECT_EQ(applies(Op(verb, service)), level == kNamedPortsLevel);
+  }
+}
+
 TEST(ConsulStateTest, DeletedAuthMethodTakesItsRulesAndTokensAndGetsNoNewOnes) {
   Harness state;
   const Operation rule = Op(Verb::kSet, BindingRule{.id = "r", .auth_method = "m"});

@@ -27,6 +27,9 @@ template <>
 inline constexpr auto kFields<consul::TaggedAddress> =
     std::tuple(&consul::TaggedAddress::tag, &consul::TaggedAddress::address, &consul::TaggedAddress::port);
 template <>
+inline constexpr auto kFields<consul::NamedPort> =
+    std::tuple(&consul::NamedPort::name, &consul::NamedPort::port, &consul::NamedPort::is_default);
+template <>
 inline constexpr auto kFields<consul::Service> =
     std::tuple(&consul::Service::node, &consul::Service::id, &consul::Service::name, &consul::Service::tags,
                &consul::Service::address, &consul::Service::port, &consul::Service::tagged_addresses,
@@ -114,14 +117,19 @@ inline constexpr auto kFields<consul::TombstoneRange> =
 namespace consul {
 namespace {
 
-// A role or token has this format if any of its extension fields is set. Those fields follow the ones in kFields. All
-// other records keep format 1, so that every version stores the same bytes for them.
+// A service, role or token has this format if any of its extension fields is set. Those fields follow the ones in
+// kFields. All other records keep format 1, so that every version stores the same bytes for them.
 constexpr char kExtendedRowVersion = 2;
 
-// Returns references to the extension fields of a role or token.
+template <class Record>
+concept Extensible = std::is_same_v<Record, Service> || std::is_same_v<Record, Role> || std::is_same_v<Record, Token>;
+
+// Returns references to the extension fields of a record.
 template <class Record>
 auto ExtensionOf(Record& record) {
-  if constexpr (requires { record.auth_method; }) {
+  if constexpr (requires { record.ports; }) {
+    return std::tie(record.ports);
+  } else if constexpr (requires { record.auth_method; }) {
     return std::tie(record.grants.templated, record.name, record.auth_method);
   } else {
     return std::tie(record.grants.templated);
@@ -153,7 +161,7 @@ std::optional<Record> DecodeExtendedRow(std::string_view row) {
 
 template <class Record>
 void EncodeRow(const Record& record, Writer* out) {
-  if constexpr (requires { record.grants; }) {
+  if constexpr (Extensible<Record>) {
     if (HasExtension(record)) {
       EncodeExtendedRow(record, out);
       return;
@@ -173,15 +181,16 @@ PackedRecord Pack(const Record& record) {
 template <class Record>
 std::optional<Record> Unpack(const PackedRecord& packed) {
   if (packed.kind != Record::kKind) return std::nullopt;
-  if constexpr (requires { &Record::grants; }) {
+  if constexpr (Extensible<Record>) {
     if (packed.bytes.starts_with(kExtendedRowVersion)) return DecodeExtendedRow<Record>(packed.bytes);
   }
   return DecodeFieldsRow<Record>(packed.bytes);
 }
 
-bool NeedsLoginLevel(const PackedRecord& packed) {
-  return packed.kind == RecordKind::kAuthMethod || packed.kind == RecordKind::kBindingRule ||
-         packed.bytes.starts_with(kExtendedRowVersion);
+std::uint32_t LevelNeededBy(const PackedRecord& packed) {
+  if (packed.kind == RecordKind::kAuthMethod || packed.kind == RecordKind::kBindingRule) return kLoginLevel;
+  if (!packed.bytes.starts_with(kExtendedRowVersion)) return 0;
+  return packed.kind == RecordKind::kService ? kNamedPortsLevel : kLoginLevel;
 }
 
 template <class Record>

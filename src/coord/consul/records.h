@@ -50,6 +50,7 @@ enum class RecordKind : std::uint8_t {
 // The feature level that adds auth methods, binding rules, templated policies, and the name and method of a token.
 inline constexpr std::uint32_t kLoginLevel = 11;
 inline constexpr std::uint32_t kStagedRestoreLevel = 12;
+inline constexpr std::uint32_t kNamedPortsLevel = 13;  // Adds Service::ports.
 
 struct Pair {
   std::string name = {}, value = {};
@@ -91,6 +92,13 @@ struct TaggedAddress {
   std::int64_t port = 0;
 };
 
+struct NamedPort {
+  std::string name = {};
+  std::int64_t port = 0;
+  bool is_default = false;
+  friend bool operator==(const NamedPort&, const NamedPort&) = default;
+};
+
 // One instance of a service, on one node.
 struct Service {
   static constexpr RecordKind kKind = RecordKind::kService;
@@ -103,6 +111,7 @@ struct Service {
   std::int64_t weight_passing = 1, weight_warning = 1;
   bool tag_override = false;
   Index create_index = 0, modify_index = 0;
+  std::vector<NamedPort> ports = {};  // If there are any, exactly one is the default, and `port` repeats its number.
 };
 
 // Describes how a check determines its status.
@@ -277,7 +286,8 @@ template <class Record>
 void EncodeRow(const Record& record, Writer* out);  // Writes the bytes that Pack returns.
 template <class Record>
 std::optional<Record> Unpack(const PackedRecord& packed);  // Returns nullopt if damaged or of another kind.
-bool NeedsLoginLevel(const PackedRecord& packed);  // Returns true if members below kLoginLevel cannot decode it.
+// Returns the feature level below which members cannot decode the record, or 0 if all members can.
+std::uint32_t LevelNeededBy(const PackedRecord& packed);
 
 // Returns the record's primary key. For most records this is the name or id in lower case. Services and checks use
 // NodeScopedKey, and an entry uses its key unchanged.

@@ -19,6 +19,9 @@ Status StaleIndexError(const std::string& action, const Record& record) {
   return Declined("failed to " + action + " " + description + ", index is stale");
 }
 
+// From this level, a change of linked tags also touches the former service name that a check may still have.
+constexpr std::uint32_t kRenamedLinkLevel = 13;
+
 template <class Record>
 bool HaveSameContent(const Record& lhs, const Record& rhs) {
   return Pack(lhs).bytes == Pack(rhs).bytes;
@@ -68,6 +71,11 @@ void Transaction::Touch(const Record& record) {
     if (level_ >= kLinkedTagsLevel && !store_.Lookup<Check>(By::kTags, KeyOf(record)).empty()) {
       Touch(TopicKind::kChecks);
       Touch(TopicKind::kNodeChecks, record.node);
+    }
+    if (level_ >= kRenamedLinkLevel) {
+      for (const Check& check : store_.Lookup<Check>(By::kTags, KeyOf(record))) {
+        if (check.service_name != record.name) Touch(TopicKind::kService, check.service_name);
+      }
     }
   } else if constexpr (std::is_same_v<Record, Check>) {
     Touch(TopicKind::kChecks);
@@ -251,8 +259,8 @@ Status Transaction::Run(Verb verb, const TopicMark& mark) {
 }
 
 Status Transaction::Run(const Operation& operation) {
+  if (level_ < LevelNeededBy(operation.record)) return NoSuchOperation();  // As older members do.
   if (IsReadOnly(operation.verb)) return results_.Read(store_, operation);
-  if (level_ < kLoginLevel && NeedsLoginLevel(operation.record)) return NoSuchOperation();  // As older members do.
   verb_ = operation.verb;
   const auto run = [&](auto record) { return record ? Run(operation.verb, *std::move(record)) : NoSuchOperation(); };
   switch (operation.record.kind) {

@@ -24,13 +24,9 @@ Output& WriteWeights(Output& out, Output::Name name, const Service& service) {
   return out.Object(name).Signed("Passing", service.weight_passing).Signed("Warning", service.weight_warning).End();
 }
 
-// Quorate has no service mesh. The schema sample still lists the mesh fields, because clients' filters use them to
-// exclude proxies.
-Output& WriteEmptyMeshFields(Output& out, const Service& service, Output::Name proxy, Output::Name connect) {
-  if (&service != SchemaSample().service) return out.Raw(proxy, R"({"MeshGateway":{},"Expose":{}})").Raw(connect, "{}");
-  out.Object(proxy).Text("DestinationServiceName", "").Text("DestinationServiceID", "").Text("LocalServiceAddress", "");
-  out.Number("LocalServicePort", 0).Raw("Upstreams", R"([{"DestinationName":""}])").End();
-  return out.Object(connect).Bool("Native", false).End();
+// Quorate has no service mesh.
+Output& WriteEmptyMeshFields(Output& out, Output::Name proxy, Output::Name connect) {
+  return out.Raw(proxy, R"({"MeshGateway":{},"Expose":{}})").Raw(connect, "{}");
 }
 
 Output& BeginNode(Output& out, const Node& node) {
@@ -73,12 +69,18 @@ void WriteDefinition(Output& out, const CheckDefinition& definition) {
 }
 
 Output& BeginService(Output& out, const Service& service) {
-  out.Object();
-  if (&service == SchemaSample().service) out.Text("Kind", "");  // Filters may select Kind, but responses omit it.
-  return out.Text("ID", service.id).Text("Service", service.name);
+  return out.Object().Text("ID", service.id).Text("Service", service.name);
 }
 
 }  // namespace
+
+Output& WritePorts(Output& out, Output::Name name, const Service& service) {
+  if (service.ports.empty()) return out;
+  out.Array(name);
+  for (const NamedPort& named : service.ports)
+    out.Object().Text("Name", named.name).Signed("Port", named.port).Bool("Default", named.is_default).End();
+  return out.End();
+}
 
 void WriteJson(Output& out, const Entry& entry) {
   out.Object().Number("LockIndex", entry.lock_index).Text("Key", entry.key).Number("Flags", entry.flags);
@@ -108,9 +110,9 @@ void WriteJson(Output& out, const Node& node) {
 void WriteJson(Output& out, const Service& service, EmptyTags empty_tags) {
   BeginService(out, service).Tags("Tags", service.tags, JsonOf(empty_tags)).Text("Address", service.address);
   WriteTaggedAddresses(out, "TaggedAddresses", service);
-  out.Map("Meta", service.meta).Signed("Port", service.port);
+  WritePorts(out.Map("Meta", service.meta).Signed("Port", service.port), "Ports", service);
   WriteWeights(out, "Weights", service).Bool("EnableTagOverride", service.tag_override);
-  WriteEmptyMeshFields(out, service, "Proxy", "Connect").Indexes(service).End();
+  WriteEmptyMeshFields(out, "Proxy", "Connect").Indexes(service).End();
 }
 
 void WriteJson(Output& out, const Check& check, const Service* service, EmptyTags empty_tags) {
@@ -140,15 +142,16 @@ void WriteCatalogService(Output& out, const Instance& instance) {
   out.Text("ServiceID", service.id).Text("ServiceName", service.name).Tags("ServiceTags", service.tags);
   WriteTaggedAddresses(out.Text("ServiceAddress", service.address), "ServiceTaggedAddresses", service);
   WriteWeights(out, "ServiceWeights", service).Map("ServiceMeta", service.meta, "{}");
-  out.Signed("ServicePort", service.port).Bool("ServiceEnableTagOverride", service.tag_override);
-  WriteEmptyMeshFields(out, service, "ServiceProxy", "ServiceConnect").Indexes(service).End();
+  WritePorts(out.Signed("ServicePort", service.port), "ServicePorts", service);
+  out.Bool("ServiceEnableTagOverride", service.tag_override);
+  WriteEmptyMeshFields(out, "ServiceProxy", "ServiceConnect").Indexes(service).End();
 }
 
 void WriteAgentJson(Output& out, const Service& service, std::string_view hash) {
   BeginService(out, service).Tags("Tags", service.tags).Map("Meta", service.meta, "{}");
-  WriteTaggedAddresses(out.Signed("Port", service.port).Text("Address", service.address), "TaggedAddresses", service);
+  WritePorts(out.Signed("Port", service.port), "Ports", service);
+  WriteTaggedAddresses(out.Text("Address", service.address), "TaggedAddresses", service);
   WriteWeights(out, "Weights", service).Bool("EnableTagOverride", service.tag_override);
-  if (&service == SchemaSample().service) WriteEmptyMeshFields(out, service, "Proxy", "Connect");
   out.TextIfNotEmpty("ContentHash", hash).End();
 }
 
@@ -166,14 +169,6 @@ void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency
       .Number("LastContact", 0)
       .Bool("KnownLeader", known_leader)
       .Text("ConsistencyLevel", consistency);
-}
-
-const Instance& SchemaSample() {
-  static const Node node{.tagged_addresses = {{"*"}}, .meta = {{"*"}}};
-  static const Service service{.tags = {""}, .tagged_addresses = {{"*"}}, .meta = {{"*"}}};
-  static const Check check{.service_tags = {""}};
-  static const Instance instance{&node, &service, {&check}};
-  return instance;
 }
 
 }  // namespace quorate::frontend::consul

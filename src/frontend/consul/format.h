@@ -18,16 +18,13 @@ void WriteJson(Output& out, const Service& service, EmptyTags empty_tags = Empty
 // `service` is the check's service. It is needed only if the check has linked tags (coord/consul/check_tags.h).
 void WriteJson(Output& out, const Check& check, const Service* service, EmptyTags empty_tags = EmptyTags::kArray);
 void WriteJson(Output& out, const Instance& instance, EmptyTags empty_tags = EmptyTags::kArray);
-void WriteCatalogService(Output& out, const Instance& instance);  // Uses the format of /v1/catalog/service.
+void WriteCatalogService(Output& out, const Instance& instance);             // Uses the format of /v1/catalog/service.
+Output& WritePorts(Output& out, Output::Name name, const Service& service);  // Writes nothing without named ports.
 // These use the format of /v1/agent. `definition` is JSON text.
 void WriteAgentJson(Output& out, const Service& service, std::string_view hash = {});
 void WriteAgentJson(Output& out, const Check& check, const Service* service, std::string_view definition = "{}",
                     EmptyTags empty_tags = EmptyTags::kArray);
 // Adds the fields in which some responses repeat their index and leader headers.
 void WriteQueryMeta(Output& out, bool known_leader, std::string_view consistency);
-
-// Returns an instance in which every list has one element and every map has the single key "*". Its JSON tells Filter
-// which selectors are valid.
-const Instance& SchemaSample();
 
 }  // namespace quorate::frontend::consul

@@ -8,6 +8,16 @@
 namespace quorate::frontend::consul {
 namespace {
 
+// Also looks into the parts of a staged restore.
+bool HasNamedPorts(const coord::ChangeConsul& change) {
+  for (const auto& [verb, record] : DecodeOperations(change).value_or(Operations())) {
+    if (LevelNeededBy(record) == kNamedPortsLevel) return true;
+    const std::optional<Note> part = verb == Verb::kStage ? Unpack<Note>(record) : std::nullopt;
+    if (part && HasNamedPorts({part->text})) return true;
+  }
+  return false;
+}
+
 Status ToConsulError(const Status& status) {
   switch (status.reason()) {
     case Reason::kNoLeader:
@@ -59,6 +69,14 @@ void GroupClient::Barrier(std::function<void(const Status&)> done, std::uint64_t
 
 void GroupClient::Write(coord::ChangeConsul change, const std::vector<Revision>& fences, int retries, Done done,
                         std::optional<coord::Origin> origin) {
+  // Such a command would fail anyway, but with the message of older members, which does not say why.
+  if (feed.feature_level() < kNamedPortsLevel && HasNamedPorts(change)) {
+    const Status refusal = BadRequest("quorate: a service with Ports needs feature level " +
+                                      std::to_string(kNamedPortsLevel) + ": upgrade all members first");
+    After(0, [refusal, done = std::move(done)] { done(refusal); });
+    return;
+  }
+
   std::shared_ptr<const std::function<void(Done)>> retry;
   if (retries > 0) {
     retry = std::make_shared<const std::function<void(Done)>>(

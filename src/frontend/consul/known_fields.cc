@@ -1,7 +1,7 @@
 // Decides which of a request's unread fields are refused.
 //
 // Clients are built for many versions of Consul, and send fields that Quorate has no use for. Those are accepted. A
-// field that no version has is a mistake, and is refused. So is one that would change a service's address or port, and
+// field that no version has is a mistake, and is refused. So is one that would change a service's address, and
 // one that names another tenant or cluster, because the request would then act on the wrong records.
 #include <string>
 #include <string_view>
@@ -12,7 +12,7 @@ namespace quorate::frontend::consul {
 namespace {
 
 // The names in these lists are in lower case and have no underscores. Each has a space on both sides.
-constexpr std::string_view kEndpointFields = " ports socketpath ";
+constexpr std::string_view kEndpointFields = " socketpath ";
 constexpr std::string_view kTenantFields = " authmethodnamespace namespace partition ";
 constexpr std::string_view kPeeringFields = " peer peername samenessgroup ";
 // These paths end in a name that is right elsewhere. Where they are unread, a write would silently lack its subject.
@@ -44,7 +44,7 @@ Status FinishRequest(Input& input, const char* prefix) {
   for (const auto& [path, value] : root.UnreadValues()) {
     const std::string field = path.substr(path.rfind('.') + 1);
     if (IsListed(kEndpointFields, field)) {
-      root.Fail("quorate: a service has one Address and one Port, so it cannot have " + field);
+      root.Fail("quorate: a service has an Address and ports, so it cannot have " + field);
     } else if (IsListed(kTenantFields, field)) {
       if (!IsDefaultTenant(value.Text())) root.Fail("quorate has only the default " + field);
     } else if (IsListed(kPeeringFields, field)) {

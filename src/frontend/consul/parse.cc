@@ -1,7 +1,11 @@
 #include "frontend/consul/parse.h"
 
 #include <algorithm>
+#include <charconv>
+#include <set>
 
+#include "base/quantities.h"
+#include "coord/consul/operations.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {
@@ -13,6 +17,8 @@ constexpr char kServerNameField[] = ":server-name";
 constexpr char kNoRedirectsValue[] = ":disable-redirects";
 constexpr char kUdpValue[] = ":udp";
 constexpr char kTcpWithTlsValue[] = ":tls";
+constexpr std::string_view kFailuresBeforeWarningPrefix = ":failures-before-warning=";
+constexpr char kWarningThresholdError[] = "FailuresBeforeWarning can't be higher than FailuresBeforeCritical";
 constexpr char kScriptArgumentField[] = ":argument";
 
 template <class Record>
@@ -37,6 +43,10 @@ void AddLaterSettings(Value json, CheckDefinition* definition) {
     definition->tcp = std::move(udp);
     switches.emplace_back(kUdpValue);
   }
+  // Consul's files spell out the default.
+  const std::int64_t failures = json["FailuresBeforeWarning"].Number();
+  if (failures != 0 && failures != definition->failures_before_critical)
+    switches.push_back(std::string(kFailuresBeforeWarningPrefix) + std::to_string(failures));
 
   std::string name = ParseName(json["TLSServerName"]);
   if (!definition->grpc_tls && !tcp_with_tls && !Lower(definition->http).starts_with("https:")) name.clear();
@@ -99,6 +109,7 @@ Status ValidateDefinition(const CheckDefinition& definition) {
   if (is_probe && alias) return invalid("Interval cannot be set for Alias checks");
   if (alias && definition.ttl_ns != 0) return invalid("TTL must be not be set for Alias checks");
   if (!is_probe && !alias && definition.ttl_ns == 0) return invalid("TTL must be > 0 for TTL checks");
+  if (FailuresBeforeWarning(definition) > definition.failures_before_critical) return invalid(kWarningThresholdError);
   return definition.output_max < 0 ? invalid("MaxOutputMaxSize must be positive") : Status();
 }
 
@@ -119,8 +130,26 @@ Check ParseFlatCheck(Value json, Scripts scripts) {
   if (std::string id = ParseName(json["CheckID"]); check.id.empty()) check.id = std::move(id);
   check.type = CheckTypeOf(check.definition);
   RejectNonDefaultTenant(json);
-  json.RejectUnknownFields({"Token", "Shell", "FailuresBeforeWarning"});
+  json.RejectUnknownFields({"Token", "Shell"});
   return check;
+}
+
+// Validates the named ports, and makes the default one the service's port. Returns an error message, or an empty
+// string.
+std::string NormalizePorts(Service* service) {
+  if (service->ports.empty()) return {};
+  if (service->port != 0) return "Cannot set both Port and Ports";
+
+  std::set<std::string_view> names;
+  for (const NamedPort& named : service->ports) {
+    if (Trim(named.name).empty()) return "Ports.Name cannot be empty";
+    if (named.port <= 0) return "Ports.Port must be greater than zero";
+    if (!names.insert(named.name).second) return "Ports.Name " + Quote(named.name) + " has to be unique";
+    if (!named.is_default) continue;
+    if (service->port != 0) return "Only one port can be marked as default";
+    service->port = named.port;
+  }
+  return service->port == 0 ? "One of the Ports must be marked as Default" : "";
 }
 
 Status ValidateAgentService(const Service& service) {
@@ -219,12 +248,21 @@ Service ParseService(Value json) {
                   .tag_override = json["EnableTagOverride"].Bool()};
   for (const auto& [tag, address] : json["TaggedAddresses"].Members())
     service.tagged_addresses.push_back({tag, address["Address"].Text(), address["Port"].Number()});
+  for (const Value& named : json["Ports"].Items())
+    service.ports.push_back({ParseName(named["Name"]), named["Port"].Number(), named["Default"].Bool()});
   // Consul's Go client sends zeros if the weights are unset.
   if (const Value weights = json["Weights"]; weights["Passing"].Number() > 0 && weights["Warning"].Number() >= 0) {
     service.weight_passing = weights["Passing"].Number();
     service.weight_warning = weights["Warning"].Number();
   }
   return WithIndexes(json, std::move(service));
+}
+
+Service ParseStoredService(Value json) {
+  Service service = ParseService(json);
+  if (!service.ports.empty()) service.port = 0;
+  if (std::string error = NormalizePorts(&service); !error.empty()) json.Fail(std::move(error));
+  return service;
 }
 
 // Connect.Native is accepted, because it needs no proxy. Such a service is discovered like any other, and only its
@@ -241,10 +279,20 @@ bool IsDefaultTenant(std::string_view name) {
 }
 
 Check ParseCheck(Value json) {
-  return WithIndexes(json, Check{ParseName(json["Node"]), ParseName(json["CheckID"]), ParseName(json["Name"]),
-                                 json["Status"].Text(), json["Notes"].Text(), json["Output"].Text(),
-                                 ParseName(json["ServiceID"]), ParseName(json["ServiceName"]),
-                                 json["ServiceTags"].List(), json["Type"].Text(), ParseDefinition(json["Definition"])});
+  Check check{ParseName(json["Node"]),
+              ParseName(json["CheckID"]),
+              ParseName(json["Name"]),
+              json["Status"].Text(),
+              json["Notes"].Text(),
+              json["Output"].Text(),
+              ParseName(json["ServiceID"]),
+              ParseName(json["ServiceName"]),
+              json["ServiceTags"].List(),
+              json["Type"].Text(),
+              ParseDefinition(json["Definition"])};
+  if (FailuresBeforeWarning(check.definition) > check.definition.failures_before_critical)
+    json.Fail(kWarningThresholdError);
+  return WithIndexes(json, std::move(check));
 }
 
 PreparedQuery ParseQuery(Value json) {
@@ -332,6 +380,8 @@ Result<Registration> ParseAgentService(std::string_view body, Scripts scripts) {
   in.root().RejectUnknownFields({"Token", "Proxy", "Locality"});
   RETURN_IF_ERROR(FinishRequest(in));
   RETURN_IF_ERROR(ValidateAgentService(service));
+  if (const std::string error = NormalizePorts(&service); !error.empty())
+    return BadRequest("Validation failed: " + error);
   AddDefaultTaggedAddresses(&service);
   for (std::size_t i = 0; i < checks.size(); ++i) {
     Check& check = checks[i];
@@ -389,6 +439,15 @@ bool UsesTcpWithTls(const CheckDefinition& definition) {
   return HasSwitch(definition, kTcpWithTlsValue);
 }
 
+std::int64_t FailuresBeforeWarning(const CheckDefinition& definition) {
+  std::int64_t failures = definition.failures_before_critical;
+  for (const auto& [name, value] : definition.header) {
+    if (name == kServerNameField && value.starts_with(kFailuresBeforeWarningPrefix))
+      std::from_chars(value.data() + kFailuresBeforeWarningPrefix.size(), value.data() + value.size(), failures);
+  }
+  return failures;
+}
+
 std::string ValidateMeta(const Pairs& meta) {
   if (meta.size() > kMetaPairsMax) return "Node metadata cannot contain more than 64 key/value pairs";
   for (const Pair& pair : meta) {
@@ -421,6 +480,7 @@ Status NormalizeService(Service* service) {
   if (service->id.empty()) service->id = service->name;
   if (service->name.empty()) return Error("Must provide service name with ID");
   if (IsWildcardAddress(service->address)) return Error("Invalid service address");
+  if (const std::string error = NormalizePorts(service); !error.empty()) return Error(error);
   const std::string error = ValidateMeta(service->meta);
   return error.empty()
              ? Status()

@@ -26,7 +26,9 @@ bool IsDefaultTenant(std::string_view name);
 Entry ParseEntry(Value json);
 Session ParseSession(Value json);  // Applies no defaults.
 Node ParseNode(Value json);
-Service ParseService(Value json);  // Leaves Service::node empty.
+// Leaves Service::node empty. If there are named ports, NormalizeService has yet to validate them and set the port.
+Service ParseService(Value json);
+Service ParseStoredService(Value json);  // For Consul's responses and files, which may repeat the default port.
 Check ParseCheck(Value json);
 PreparedQuery ParseQuery(Value json);
 Policy ParsePolicy(Value json);
@@ -55,13 +57,14 @@ Status NormalizeNode(const Options& options, Node* node);
 Status NormalizeService(Service* service);
 
 // A definition stores its TLSServerName among its HTTP headers, under a name that is not a valid header name, so that
-// all versions store the same row. DisableRedirects, TCPUseTLS and the use of UDP are further values under that name,
-// which older versions ignore. These functions return the real headers and those settings.
+// all versions store the same row. DisableRedirects, TCPUseTLS, FailuresBeforeWarning and the use of UDP are further
+// values under that name, which older versions ignore. These functions return the real headers and those settings.
 Pairs HeaderOf(const CheckDefinition& definition);
 std::string ServerNameOf(const CheckDefinition& definition);
 bool FollowsRedirects(const CheckDefinition& definition);
 bool IsUdp(const CheckDefinition& definition);  // If so, CheckDefinition::tcp holds the UDP address.
 bool UsesTcpWithTls(const CheckDefinition& definition);
+std::int64_t FailuresBeforeWarning(const CheckDefinition& definition);  // The default is failures_before_critical.
 
 // Returns Consul's error message if `meta` is invalid, or else an empty string.
 std::string ValidateMeta(const Pairs& meta);

@@ -62,7 +62,11 @@ ConfigValue NormalizeBlock(ConfigValue block) {
                          (key == "tag" && FoldedKey(block) == "watches");
     const std::span<const ConfigValue> parts = member.Parts();
     ConfigValue& merged = members[member.key];
-    if (!parts.empty() && std::ranges::all_of(parts, [](const ConfigValue& part) { return part.kind == kObject; })) {
+    if (key == "ports" && block.key == "service" && member.kind != kNull) {  // Each block is one port.
+      merged.kind = kList;
+      std::ranges::copy(parts, std::back_inserter(merged.children));
+    } else if (!parts.empty() &&
+               std::ranges::all_of(parts, [](const ConfigValue& part) { return part.kind == kObject; })) {
       merged.kind = kObject;
       for (const ConfigValue& part : parts) std::ranges::copy(part.children, std::back_inserter(merged.children));
     } else if (merged.kind == kList && member.kind == kList) {
@@ -226,7 +230,7 @@ Result<AgentDefinition> ParseStoredCheck(Value stored) {
   AppendJsonFields(type, {"TLSSkipVerify", "TLSServerName", "TCPUseTLS", "GRPCUseTLS"}, &body);
   AppendJsonFields(type, {"AliasNode", "AliasService", "ScriptArgs", "Interval", "Timeout", "TTL"}, &body);
   AppendJsonFields(type, {"SuccessBeforePassing", "FailuresBeforeCritical", "DeregisterCriticalServiceAfter"}, &body);
-  AppendJsonFields(type, {"OutputMaxSize"}, &body);
+  AppendJsonFields(type, {"FailuresBeforeWarning", "OutputMaxSize"}, &body);
   return ParseDefinition("check", body + "}", stored["Token"].Text());
 }
 

@@ -125,7 +125,7 @@ void ConvertedRecords::Add(const ConvertedRecords& other) {
 }
 
 bool ConvertService(const std::string& node, Value json, ConvertedRecords* converted) {
-  Service service = ParseService(json);
+  Service service = ParseStoredService(json);
   service.node = node;
   const std::string name = service.node + "/" + service.id;
   const std::string kind = json["Kind"].Text();

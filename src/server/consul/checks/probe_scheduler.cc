@@ -1,11 +1,13 @@
 #include "server/consul/checks/probe_scheduler.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/hash/stable_hash.h"
 #include "base/time_units.h"
 #include "env/scoped_timer.h"
+#include "frontend/consul/parse.h"
 
 namespace quorate::server::consul {
 namespace {
@@ -21,9 +23,10 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
   Entry(std::string check_key, const coord::consul::Check& check, env::Executor& executor)
       : key(std::move(check_key)), definition(check.definition), create_index(check.create_index), timer(executor) {
     // The first probe of a new check counts at once. A check that has output was probed before, so thresholds apply.
-    if (!check.output.empty()) return;
-    successes = definition.successes_before_passing;
-    failures = definition.failures_before_critical;
+    // If it is critical, further failures must not turn it into a warning.
+    const bool is_new = check.output.empty();
+    if (is_new) successes = definition.successes_before_passing;
+    if (is_new || check.status == coord::consul::kCritical) failures = definition.failures_before_critical;
   }
 
   bool Matches(const coord::consul::Check& check) const {
@@ -33,12 +36,19 @@ struct ProbeScheduler::Entry : std::enable_shared_from_this<Entry> {
     return definition.interval_ns == 0 ? kDefaultIntervalNs
                                        : std::clamp(definition.interval_ns, kSecond, kIntervalNsMax);
   }
-  // Counts one result, and returns true if enough consecutive results agree.
-  bool CountTowardsThreshold(bool failed) {
-    (failed ? successes : failures) = 0;
-    std::int64_t& consecutive = failed ? failures : successes;
-    const std::int64_t threshold = failed ? definition.failures_before_critical : definition.successes_before_passing;
-    return consecutive >= threshold || ++consecutive == threshold;
+  // Counts one result. Returns the status to report, or nullopt unless enough consecutive results agree.
+  std::optional<std::string> CountTowardsThresholds(const std::string& status) {
+    if (status != coord::consul::kCritical) {
+      failures = 0;
+      if (successes < definition.successes_before_passing) ++successes;
+      return successes >= definition.successes_before_passing ? std::optional(status) : std::nullopt;
+    }
+
+    successes = 0;
+    if (failures < definition.failures_before_critical) ++failures;
+    if (failures >= definition.failures_before_critical) return status;
+    if (failures >= frontend::consul::FailuresBeforeWarning(definition)) return coord::consul::kWarning;
+    return std::nullopt;
   }
 
   const std::string key;
@@ -120,7 +130,9 @@ void ProbeScheduler::OnProbeDone(Entry& entry, CheckResult result) {
   ++probes_completed_;
   ScheduleProbe(entry, entry.interval_ns());
   StartDueProbes();
-  if (!entry.CountTowardsThreshold(result.status == coord::consul::kCritical)) return;
+  std::optional<std::string> status = entry.CountTowardsThresholds(result.status);
+  if (!status) return;
+  result.status = *std::move(status);
   entry.latest = result;
   const std::uint64_t now_ns = net::Reactor::NowNs();
   if (result.status != entry.reported.status || now_ns - entry.reported_at_ns >= kOutputRefreshNs) {
