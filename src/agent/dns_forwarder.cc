@@ -1,5 +1,7 @@
 #include "agent/dns_forwarder.h"
 
+#include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "agent/dns/external_alias.h"
@@ -13,6 +15,7 @@ namespace quorate::cli::consul {
 namespace {
 
 constexpr std::size_t kDnsQueriesInFlightMax = 512, kDnsConnectionsMax = 256;
+constexpr std::size_t kResolvedTargetsMax = 16;  // Of one response.
 constexpr std::size_t kOwnResponseUdpBytes = 1232;
 constexpr std::uint64_t kDnsTimeoutNs = 2 * kSecond;
 constexpr char kRecursionAvailable = '\x80';  // A flag in the fourth byte of a message, which also holds the code.
@@ -30,7 +33,7 @@ DnsForwarder::DnsForwarder(env::AsioExecutor& executor, net::Reactor& reactor, S
       state_(state),
       tokens_(tokens),
       limiter_(settings_, env::OsRandom().Next()),
-      recursors_(executor),
+      recursors_(executor, settings_, env::OsRandom().Next()),
       pacer_(executor, clock_) {}
 
 Status DnsForwarder::Configure(const AgentArguments& arguments) {
@@ -39,8 +42,9 @@ Status DnsForwarder::Configure(const AgentArguments& arguments) {
   if (!settings.ok()) return Status::InvalidArgument("--dns: " + settings.status().message());
   RETURN_IF_ERROR(recursors_.Open(arguments.recursors));
   settings_ = *std::move(settings);
-  if (settings_text_ != arguments.dns || !arguments.dns_cache) cache_.Clear();
-  settings_text_ = arguments.dns;
+  frontend::dns::ForwardedSettings forwarded = frontend::dns::SplitForForwarding(arguments.dns);
+  if (forwarded_settings_ != forwarded || !arguments.dns_cache) cache_.Clear();
+  forwarded_settings_ = std::move(forwarded);
   uses_cache_ = arguments.dns_cache;
   return Status::Ok();
 }
@@ -75,10 +79,7 @@ void DnsForwarder::Answer(const std::string& message, const net::IpAddress& from
   if (query->refusal != Code::kNoError) return reply(MakeEmptyResponse(message, {query->refusal}));
   const Kind kind = frontend::dns::ParseName(net::LowerCase(query->name), settings_, "").kind;
   if (kind == Kind::kOutOfZone && recursors_.empty()) return reply(MakeEmptyResponse(message, {Code::kRefused}));
-  if (in_flight_ == kDnsQueriesInFlightMax) return reply(MakeEmptyResponse(message, {Code::kServerFailure}));
-  ++in_flight_;
   const Recursors::Done finish = [=, this](std::string response) {
-    --in_flight_;
     const std::uint64_t now_ns = net::Reactor::NowNs();
     if (response.size() < frontend::dns::kHeaderBytes) return reply(MakeEmptyResponse(message, {Code::kServerFailure}));
     if (!over_tcp && !limiter_.Allows(from, now_ns)) return reply(MakeEmptyResponse(message, {.truncated = true}));
@@ -86,10 +87,23 @@ void DnsForwarder::Answer(const std::string& message, const net::IpAddress& from
     if (!recursors_.empty()) response[3] |= kRecursionAvailable;
     reply(response);
   };
-  if (kind == Kind::kOutOfZone) return recursors_.Resolve(message, over_tcp, finish);
+  if (kind == Kind::kOutOfZone) return AskRecursors(message, over_tcp, finish);
   if (recursors_.empty()) return AskServersOrCache({message, from, over_tcp}, finish);
   AskServersOrCache({message, from, over_tcp}, [=, this](const std::string& response) {
     CompleteWithRecursors(message, response, over_tcp, finish);
+  });
+}
+
+void DnsForwarder::AskRecursors(const std::string& message, bool over_tcp, Recursors::Done done) {
+  if (at_recursors_ == kDnsQueriesInFlightMax) {
+    done("");
+    return;
+  }
+
+  ++at_recursors_;
+  recursors_.Resolve(message, over_tcp, [this, done = std::move(done)](std::string response) {
+    --at_recursors_;
+    done(std::move(response));
   });
 }
 
@@ -99,12 +113,26 @@ void DnsForwarder::CompleteWithRecursors(const std::string& message, const std::
   const bool found =
       response.size() >= frontend::dns::kHeaderBytes && frontend::dns::Read16(response.substr(6, 2)) != 0;
   if (!found && net::LowerCase(query.name).ends_with(std::string_view("\4arpa\0", 6)))
-    return recursors_.Resolve(message, over_tcp, done);
-  const std::optional<std::string> alias_query = MakeQueryForAlias(query, response);
-  if (!alias_query) return done(response);
-  const std::size_t bytes_max = over_tcp ? frontend::dns::kMessageBytesMax : frontend::dns::kPlainUdpBytes;
-  recursors_.Resolve(*alias_query, over_tcp,
-                     [=](const std::string& resolved) { done(AddAliasAddresses(response, resolved, bytes_max)); });
+    return AskRecursors(message, over_tcp, done);
+
+  std::vector<ExternalTarget> targets = FindExternalTargets(query, response, settings_);
+  if (targets.empty()) return done(response);
+  targets.resize(std::min(targets.size(), kResolvedTargetsMax));
+  const std::size_t bytes_max = over_tcp ? frontend::dns::kMessageBytesMax
+                                         : std::clamp<std::size_t>(query.edns_bytes.value_or(0),
+                                                                   frontend::dns::kPlainUdpBytes, settings_.udp_bytes);
+
+  struct Completion {
+    std::string response;
+    std::size_t unresolved;
+  };
+  const auto completion = std::make_shared<Completion>(response, targets.size());
+  for (const ExternalTarget& target : targets) {
+    AskRecursors(target.query, over_tcp, [=](const std::string& resolved) {
+      AddTargetAddresses(target, resolved, bytes_max, &completion->response);
+      if (--completion->unresolved == 0) done(std::move(completion->response));
+    });
+  }
 }
 
 void DnsForwarder::RefreshCache() {
@@ -133,16 +161,24 @@ void DnsForwarder::AskServersOrCache(const DnsCache::Lookup& lookup, Recursors::
 
 void DnsForwarder::AskServers(const DnsCache::Lookup& lookup, Recursors::Done done) {
   using frontend::consul::EscapeUrl;
+  if (at_servers_ == kDnsQueriesInFlightMax) {
+    done("");
+    return;
+  }
+
   const auto& [message, from, over_tcp] = lookup;
   // The client's address selects a subset of a large service, which must differ from host to host.
   const net::IpAddress client =
       IsLoopbackAddress(from) ? net::IpAddress::Parse(state_.header.address).value_or(from) : from;
-  const std::string path = "internal/agent/dns?settings=" + EscapeUrl(settings_text_) +
+  const std::string path = "internal/agent/dns?settings=" + EscapeUrl(forwarded_settings_.original) +
+                           "&newer-settings=" + EscapeUrl(forwarded_settings_.newer) +
                            "&client=" + EscapeUrl(client.ToString()) + (over_tcp ? "&tcp" : "");
   ServerRequest request = link_.MakePut(path, message, settings_.token.empty() ? tokens_.for_dns() : settings_.token);
   request.timeout_ns = kDnsTimeoutNs;
   request.needs_quorum = false;
-  link_.servers().Send(std::move(request), [done = std::move(done)](Result<net::HttpReply> reply) {
+  ++at_servers_;
+  link_.servers().Send(std::move(request), [this, done = std::move(done)](Result<net::HttpReply> reply) {
+    --at_servers_;
     done(reply.ok() && reply->status == 200 ? std::move(reply->body) : "");
   });
 }

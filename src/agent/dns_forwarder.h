@@ -2,7 +2,7 @@
 //
 // A query in Consul's domain goes to a server, together with the agent's settings and token
 // (server/consul/dns/forwarded_queries.h). The recursors resolve other names, reverse names that the catalog does not
-// know, and the targets of CNAME records. If nobody answers, the response comes from DnsCache, or is SERVFAIL.
+// know, and the targets of CNAME and SRV records. If nobody answers, the response comes from DnsCache, or is SERVFAIL.
 #pragma once
 
 #include <cstddef>
@@ -36,6 +36,7 @@ class DnsForwarder {
   void Answer(const std::string& message, const net::IpAddress& from, bool over_tcp, const Reply& reply);
   void AskServersOrCache(const DnsCache::Lookup& lookup, Recursors::Done done);
   void AskServers(const DnsCache::Lookup& lookup, Recursors::Done done);
+  void AskRecursors(const std::string& message, bool over_tcp, Recursors::Done done);
   void CompleteWithRecursors(const std::string& message, const std::string& response, bool over_tcp,
                              const Recursors::Done& done);
   std::string MakeEmptyResponse(const std::string& message, const frontend::dns::ResponseSummary& summary) const;
@@ -45,14 +46,15 @@ class DnsForwarder {
   const AgentState& state_;
   const AgentTokens& tokens_;
   frontend::dns::Settings settings_;
-  std::string settings_text_;
+  frontend::dns::ForwardedSettings forwarded_settings_;
   frontend::dns::AmplificationLimiter limiter_;
   Recursors recursors_;
   bool uses_cache_ = false;
   DnsCache cache_;
   env::PosixClock clock_;
   env::Pacer pacer_;
-  std::size_t in_flight_ = 0;
+  // These count separately, so that slow recursors cannot keep Consul's own names from resolving.
+  std::size_t at_servers_ = 0, at_recursors_ = 0;
   std::list<server::consul::DnsTcpServer> tcp_servers_;
   std::list<server::consul::DnsUdpServer> udp_servers_;
 };

@@ -4,12 +4,11 @@
 
 #include <charconv>
 
+#include "base/ip/ip_bytes.h"
 #include "base/quantities.h"
 
 namespace quorate::net {
 namespace {
-
-constexpr std::string_view kIpv4MappedPrefix{"\0\0\0\0\0\0\0\0\0\0\xff\xff", 12};
 
 std::optional<IpNetwork> ParseNetwork(std::string_view text) {
   const std::size_t slash = text.find('/');
@@ -27,12 +26,8 @@ std::optional<IpNetwork> ParseNetwork(std::string_view text) {
 }  // namespace
 
 std::optional<IpAddress> IpAddress::Parse(std::string_view text) {
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
-  const std::string terminated(text);
-  char bytes[16];
-  if (::inet_pton(AF_INET, terminated.c_str(), bytes) == 1) return FromBytes({bytes, 4});
-  if (::inet_pton(AF_INET6, terminated.c_str(), bytes) == 1) return FromBytes({bytes, 16});
-  return std::nullopt;
+  const std::optional<std::string> bytes = ParseIpBytes(text);
+  return bytes ? FromBytes(*bytes) : std::nullopt;
 }
 
 std::optional<IpAddress> IpAddress::FromBytes(std::string_view bytes) {

@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """Tests the DNS and HTTPS ports of `quorate agent`, its script checks, and the output that it shows."""
+import concurrent.futures
 import json
 import pathlib
+import socket
 import subprocess
 
 from harness.certificates import Ca
 from harness.cluster import PATIENCE_SECONDS, free_ports, wait_for
 from harness.consul import dns_wire
+from harness.consul.hosts import Hosts
 from harness.consul.servers import Quorate, run, same
+from configured import Configured
 from discovery import Agent, CheckTarget, checks_of, make_token, port_of, query, quorate, register, register_many, token_file, wait_for_check
 
 
@@ -62,6 +66,41 @@ def agent_sends_other_names_to_its_recursors():
         with with_dns(servers, "--recursor", outside.members[0].dns) as agent:
             same([query(agent, f"{name}.10.in-addr.arpa", "PTR").data for name in ("5.0.0", "9.9.9")],
                  [["near.node.dc1.consul."], ["far.node.dc1.example."]])
+
+
+def fake_recursor():
+    link = socket.socket(type=socket.SOCK_DGRAM)
+    link.settimeout(PATIENCE_SECONDS)
+    link.bind(("127.0.0.1", 0))
+    return link
+
+
+def recursor_timeout_says_how_long_the_agent_waits():
+    """An agent with the default timeout serves as the clock: it is asked later, and gives up while the patient one still waits."""
+    with Hosts() as hosts, fake_recursor() as slow, concurrent.futures.ThreadPoolExecutor() as pool:
+        recursors = [f"127.0.0.1:{slow.getsockname()[1]}"]
+        patient = Configured(hosts).write(recursors=recursors, dns_config={"recursor_timeout": "10m", "a_record_limit": 1}).start()
+        default = Configured(hosts, patient).write(recursors=recursors).start()
+        waiting = pool.submit(query, patient, "far.example")
+        message, sender = slow.recvfrom(512)
+        same(query(default, "far.example").code, "SERVFAIL")
+        slow.sendto(message[:2] + b"\x81\x83" + message[4:], sender)
+        same(waiting.result().code, "NXDOMAIN")
+
+        register_many(patient, "web", 2)
+        same(len(query(patient, "web.service.consul").answer), 1)
+        assert "no effect" not in "".join(line for line in patient.log_text().splitlines() if "dns_config" in line)
+
+
+def recursor_strategy_chooses_the_first_recursor():
+    with Quorate(dns=True, flags=["--dns", "domain=example"]) as first, Quorate(dns=True, flags=["--dns", "domain=example"]) as second:
+        flags = []
+        for number, servers in enumerate((first, second), 1):
+            register(servers.members[0], "far", f"10.0.0.{number}")
+            flags += ["--recursor", servers.members[0].dns]
+        for strategy, expected in (("sequential", {"10.0.0.1"}), ("random", {"10.0.0.1", "10.0.0.2"})):
+            with with_dns(first, *flags, "--dns", f"recursor_strategy={strategy}") as agent:
+                same({query(agent, "far.node.example").data[0] for _ in range(40)}, expected)
 
 
 def agent_limits_dns_amplification():
@@ -137,5 +176,6 @@ def agent_runs_scripts_from_its_files_and_no_others():
 
 if __name__ == "__main__":
     run([agent_answers_dns_with_its_own_settings, agent_dns_shows_only_what_its_dns_or_default_token_may_read,
-         agent_sends_other_names_to_its_recursors, agent_limits_dns_amplification, agent_serves_https_and_verifies_clients,
+         agent_sends_other_names_to_its_recursors, recursor_timeout_says_how_long_the_agent_waits, recursor_strategy_chooses_the_first_recursor,
+         agent_limits_dns_amplification, agent_serves_https_and_verifies_clients,
          agent_shows_the_latest_output_without_writing_it, agent_runs_scripts_from_its_files_and_no_others])

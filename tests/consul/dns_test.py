@@ -9,7 +9,7 @@ from harness import cluster
 from harness.cluster import free_ports, wait_for
 from harness.consul.dns_wire import Reply, datagrams, framed, question, read_framed
 from harness.consul.servers import Consul, Quorate, needs_consul, run, same
-from discovery import make_token, port_of, query, quorate, register, register_many, token_file
+from discovery import Agent, make_token, port_of, query, quorate, register, register_many, token_file
 
 SERVICES = """web.service WeB.SERVICE.Dc1 primary.web.service PRIMARY.web.service.dc1 v1.2.web.service other.web.service a.primary.web.service
               _web._tcp.service _web._primary.service.dc1 _web._udp.service six.service outside.service same.service sick.service
@@ -83,6 +83,79 @@ def dns_settings_change_domains_ttls_and_filtering():
                                      ("--dns", "domain=a..b", "not a domain"), ("--check-networks", "10.0.0.0/33", "not a network")):
             done = quorate("serve", "--data-dir", server.data_dir, "--listen-etcd", server.etcd, "--listen-dns", server.dns, flag, wrong)
             assert done.returncode == 2 and flag in done.stderr and message in done.stderr, done
+
+
+def labelled_names_resolve_and_their_parents_exist():
+    for datacenter in ("dc1", "ap", "port"):
+        with Quorate(dns=True, settings={"datacenter": datacenter}) as servers:
+            register(server := servers.members[0], "one", "10.0.0.1", {"Service": "web"})
+            register(server, "one", "10.0.0.1", {"Service": "_odd"})
+            server.call("POST", "query", {"Name": "best.one", "Service": {"Service": "web"}}).good
+            for suffix in (datacenter, f"{datacenter}.dc", f"default.ap.{datacenter}.dc", "default.ns.default.ap"):
+                for prefix in ("web.service", "_odd.service", "_web._tcp", "one.node", "best.one.query", "_best.one._udp.query", "0a000001.addr"):
+                    labels = f"{prefix}.{suffix}.consul".split(".")
+                    same((labels, query(server, ".".join(labels)).data), (labels, ["10.0.0.1"]))
+                    # A resolver that minimizes its queries (RFC 9156) gives up at the first parent that does not exist.
+                    first_parent = prefix.count(".") if prefix.endswith("query") else 1
+                    parents = [".".join(labels[at:]) for at in range(first_parent, len(labels))]
+                    same([parent for parent in parents if query(server, parent).code != "NOERROR"], [])
+            for suffix in ("other.dc", "other.ns", "other.ap", "other.peer", "other.sg", f"{datacenter}.dc.{datacenter}"):
+                same((suffix, query(server, f"web.service.{suffix}.consul").code), (suffix, "NXDOMAIN"))
+
+
+def clients_are_spread_over_instances_with_host_names():
+    with Quorate(dns=True) as servers, Agent(servers, "--listen-dns", agent_dns := f"127.0.0.1:{free_ports(1)[0]}") as agent:
+        server, agent.dns = servers.members[0], agent_dns
+        names = {f"db{number}.example." for number in range(5)}
+        for number, name in enumerate(sorted(names)):
+            register(server, f"own{number}", "10.0.0.1", {"Service": "db", "Address": name})
+            register(server, f"inherited{number}", name, {"Service": "on-named-hosts"})
+            register(server, f"own{number}", "10.0.0.1", {"Service": "mixed", "Address": name})
+        register(server, "six", "fd00::1", {"Service": "mixed"})
+        register(server, "other", "10.0.0.2", {"Service": "indirect", "Address": "db.service.consul"})
+        server.call("POST", "query", {"Name": "any", "Service": {"Service": "db"}}).good
+        server.call("POST", "query", {"Name": "near", "Service": {"Service": "on-named-hosts", "Near": "Inherited3"}}).good
+
+        cases = [(name, kind, names) for name in ("db.service", "on-named-hosts.service", "any.query") for kind in ("A", "AAAA", "ANY", "CNAME")]
+        cases += [("indirect.service", "A", names), ("mixed.service", "A", names), ("mixed.service", "AAAA", {"fd00::1"}),
+                  ("near.query", "A", {"db3.example."})]
+        for target in (server, agent):
+            for name, kind, expected in cases:
+                # The chance to miss one of five names is 1e-9.
+                same((name, kind, {query(target, f"{name}.consul", kind).answer[-1].data for _ in range(100)}), (name, kind, expected))
+
+
+def a_record_limit_gives_each_response_a_random_few():
+    with Quorate(dns=True, flags=["--dns", "a_record_limit=2"]) as servers:
+        addresses = register_many(server := servers.members[0], "web", 5)
+        replies = [query(server, "web.service.consul") for _ in range(100)]
+        same({(len(reply.answer), reply.truncated) for reply in replies}, {(2, False)})
+        same(sorted({address for reply in replies for address in reply.data}), addresses)
+        same(len(query(server, "web.service.consul", "SRV").answer), 5)
+
+
+def cached_answers_follow_every_change():
+    questions = [("web.service.consul", "A"), ("alias.service.consul", "A"), ("alias.service.consul", "SRV"), ("q.query.consul", "A"),
+                 ("a.node.consul", "A"), ("1.0.0.10.in-addr.arpa", "PTR"), (ipaddress.ip_address("fd00::1").reverse_pointer, "PTR")]
+    with Quorate(dns=True) as servers:
+        server, rng = servers.members[0], random.Random(1)
+        identifier = server.call("POST", "query", {"Name": "q", "Service": {"Service": "web"}}).good["ID"]
+        for step in range(60):
+            node, address = rng.choice("ab"), rng.choice(["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "FD00:0::1"])
+            server.put(*rng.choice([
+                ("catalog/register", {"Node": node, "Address": address}),
+                ("catalog/register", {"Node": node, "Address": "10.0.0.3", "SkipNodeUpdate": True, "Service": {"Service": "web", "Address": address}}),
+                ("catalog/register", {"Node": "c", "Address": "10.0.0.4",
+                                      "Service": {"Service": "alias", "Address": rng.choice(["a.node.consul", "web.service.consul"])}}),
+                ("catalog/register", {"Node": node, "Address": address, "SkipNodeUpdate": True,
+                                      "Check": {"Name": "c", "Status": rng.choice(["passing", "critical"])}}),
+                ("catalog/deregister", {"Node": node, "ServiceID": rng.choice(["", "web"])}),
+                (f"query/{identifier}", {"Name": "q", "Service": {"Service": rng.choice(["web", "alias"])}})])).good
+            for name, kind in questions:
+                cached = query(server, name, kind)
+                # A forwarded query with new settings has a cache of its own, which is empty.
+                fresh = Reply(server.put(f"internal/agent/dns?client=::1&settings=rate={1000 + step}", question(name, kind)).body)
+                same(*((step, name, reply.code, reply.data, sorted(reply.additional)) for reply in (cached, fresh)))
 
 
 def query_from(server, source, *query_args, **options):
@@ -213,7 +286,8 @@ def dns_port_survives_pipelining_stalled_and_non_reading_clients():
 
 if __name__ == "__main__":
     run([dns_answers_match_consul, missing_names_get_nxdomain_and_missing_types_get_no_data, dns_settings_change_domains_ttls_and_filtering,
-         large_dns_answers_are_truncated_to_a_stable_subset,
+         labelled_names_resolve_and_their_parents_exist, clients_are_spread_over_instances_with_host_names,
+         a_record_limit_gives_each_response_a_random_few, cached_answers_follow_every_change, large_dns_answers_are_truncated_to_a_stable_subset,
          query_near_ip_puts_the_host_of_the_client_first, dns_answers_only_with_records_that_its_token_may_read,
          untrusted_dns_clients_over_the_rate_limit_are_sent_to_tcp,
          reply_comes_from_the_address_that_was_queried, malformed_datagrams_get_an_error_or_no_reply],

@@ -12,7 +12,7 @@ set(decoders
     base/base64.cc base/json_string.cc base/sha256.cc base/utf8.cc frontend/json/reader.cc frontend/json/scanner.cc frontend/json/writer.cc
     net/http/grpc.cc net/server/h1_exchange.cc net/server/h1_parser.cc net/server/h1_server_session.cc net/http/header_fields.cc net/server/h2_exchange.cc net/server/h2_server_session.cc net/http/h2_transport.cc
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server/request_accounting.cc net/server/request_pacer.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
-    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/spelling/closest_match.cc base/text.cc
+    net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/ip/ip_bytes.cc base/spelling/closest_match.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
     node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
     backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc

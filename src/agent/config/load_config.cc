@@ -94,6 +94,14 @@ void ReadDnsSettings(MergedSettings& settings, ConsulConfig* config) {
     if (!ns.ok()) return settings.Fail("dns_config.service_ttl", "is invalid: " + ns.status().message());
     add("dns_config.service_ttl", "service_ttl." + service, whole_seconds(std::max<std::int64_t>(*ns, 0)));
   }
+  if (const std::uint32_t limit = ReadCount(settings, "dns_config.a_record_limit"); limit != 0)
+    add("dns_config.a_record_limit", "a_record_limit", std::to_string(limit));
+  if (const std::uint64_t timeout_ns = settings.Duration("dns_config.recursor_timeout"); timeout_ns != 0) {
+    const std::uint64_t limited_ns = std::clamp(timeout_ns, kMillisecond, frontend::dns::kRecursorTimeoutNsMax);
+    add("dns_config.recursor_timeout", "recursor_timeout", std::to_string(limited_ns / kMillisecond) + "ms");
+  }
+  if (const std::string strategy = settings.Text("dns_config.recursor_strategy"); !strategy.empty())
+    add("dns_config.recursor_strategy", "recursor_strategy", strategy);
   config->agent.dns_cache = settings.Bool("dns_config.use_cache");
   config->member.dns = *frontend::dns::ParseSettings(list);
   config->domain = config->member.dns.domain;

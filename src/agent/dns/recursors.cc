@@ -1,5 +1,6 @@
 #include "agent/dns/recursors.h"
 
+#include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ip/udp.hpp>
@@ -16,8 +17,6 @@
 namespace quorate::cli::consul {
 namespace {
 
-constexpr std::chrono::seconds kRecursorTimeout{2};
-
 bool IsFinalResponseTo(std::string_view query, std::string_view response) {
   using frontend::dns::Code;
   if (response.size() < frontend::dns::kHeaderBytes || response.substr(0, 2) != query.substr(0, 2)) return false;
@@ -30,8 +29,8 @@ bool IsFinalResponseTo(std::string_view query, std::string_view response) {
 // Sends one query to one server. Its pending operations own it.
 class Recursors::Attempt : public std::enable_shared_from_this<Attempt> {
  public:
-  Attempt(boost::asio::io_context& context, Done done)
-      : udp_(context), tcp_(context), timer_(context, kRecursorTimeout), done_(std::move(done)) {}
+  Attempt(boost::asio::io_context& context, std::chrono::nanoseconds timeout, Done done)
+      : udp_(context), tcp_(context), timer_(context, timeout), done_(std::move(done)) {}
 
   void Start(const env::HostPort& server, const std::string& query, bool over_tcp) {
     const boost::asio::ip::address address = boost::asio::ip::make_address(server.host);
@@ -106,13 +105,31 @@ Status Recursors::Open(const std::vector<std::string>& addresses) {
   return Status::Ok();
 }
 
-void Recursors::Resolve(const std::string& query, bool over_tcp, Done done, std::size_t first_server) {
-  if (first_server >= servers_.size()) return done("");
-  const auto on_response = [this, query, over_tcp, first_server, done = std::move(done)](std::string response) {
-    IsFinalResponseTo(query, response) ? done(std::move(response)) : Resolve(query, over_tcp, done, first_server + 1);
+void Recursors::Resolve(const std::string& query, bool over_tcp, Done done) {
+  std::vector<env::HostPort> untried(servers_.rbegin(), servers_.rend());
+  if (settings_.shuffles_recursors) std::ranges::shuffle(untried, random_);
+  TryNext(std::move(untried), query, over_tcp, std::move(done));
+}
+
+void Recursors::TryNext(std::vector<env::HostPort> untried, const std::string& query, bool over_tcp, Done done) {
+  if (untried.empty()) {
+    done("");
+    return;
+  }
+
+  const env::HostPort server = std::move(untried.back());
+  untried.pop_back();
+  auto on_response = [this, untried = std::move(untried), query, over_tcp,
+                      done = std::move(done)](std::string response) {
+    if (IsFinalResponseTo(query, response)) {
+      done(std::move(response));
+    } else {
+      TryNext(untried, query, over_tcp, done);
+    }
   };
-  std::make_shared<Attempt>(executor_.context(), lifetime_.Guard(on_response))
-      ->Start(servers_[first_server], query, over_tcp);
+  const std::chrono::nanoseconds timeout(settings_.recursor_timeout_ns);
+  std::make_shared<Attempt>(executor_.context(), timeout, lifetime_.Guard(std::move(on_response)))
+      ->Start(server, query, over_tcp);
 }
 
 }  // namespace quorate::cli::consul

@@ -7,20 +7,21 @@
 namespace quorate::frontend::dns {
 
 struct FakeDirectory final : Directory {
-  std::uint64_t version() override { return current_version; }
+  std::uint64_t generation() override { return is_caught_up ? 1 : 0; }
+  std::uint64_t VersionOf(const Subject&) const override { return current_version; }
   bool caught_up() const override { return is_caught_up; }
   bool may_answer() const override { return true; }
   std::string datacenter() const override { return "dc1"; }
   std::optional<Host> FindHost(std::string_view name) override {
-    const std::vector<Instance> instances = FindService(name, "");
+    const std::vector<Instance> instances = FindService({name});
     return instances.empty() ? std::nullopt : std::optional(instances.front().host);
   }
-  std::vector<Instance> FindService(std::string_view name, std::string_view) override {
-    const auto found = services.find(name);
+  std::vector<Instance> FindService(const ServiceSelector& selector) override {
+    const auto found = services.find(selector.name);
     return found == services.end() ? std::vector<Instance>() : found->second;
   }
   std::optional<QueryResult> RunQuery(std::string_view name) override {
-    return QueryResult{"", FindService(name, ""), 5, "_ip"};
+    return QueryResult{"", FindService({name}), 5, "_ip"};
   }
   std::optional<AddressOwner> FindOwner(const net::IpAddress& address) override {
     return AddressOwner{address.ToString()};

@@ -11,7 +11,7 @@ constexpr std::uint16_t kDnssecOk = 0x8000;  // An EDNS flag.
 constexpr std::uint16_t kClassInternet = 1, kClassAny = 255;
 constexpr unsigned kPointerMark = 0xc0;
 constexpr std::size_t kLabelBytesMax = 63, kNameBytesMax = 255;
-constexpr std::size_t kTypeAndClassBytes = 4, kRecordHeaderBytes = 10;
+constexpr std::size_t kTypeAndClassBytes = 4;
 
 // Returns the length of the wire-format name at the start of `bytes`, or 0 if there is no valid name.
 std::size_t NameBytes(std::string_view bytes, bool allow_pointer) {

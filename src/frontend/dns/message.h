@@ -15,6 +15,7 @@ inline constexpr std::size_t kHeaderBytes = 12;
 inline constexpr std::size_t kOptBytes = 11;        // The size of an EDNS OPT record without options.
 inline constexpr std::size_t kPlainUdpBytes = 512;  // The UDP size limit without EDNS.
 inline constexpr std::size_t kMessageBytesMax = 65'535;
+inline constexpr std::size_t kRecordHeaderBytes = 10;  // The type, class, TTL and size that precede a record's data.
 inline constexpr std::size_t kPointerBytes = 2;
 inline constexpr std::size_t kPointerOffsetLimit = 0x4000;
 

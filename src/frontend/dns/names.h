@@ -24,7 +24,8 @@ struct ParsedName {
     kReverse,
   };
   Kind kind = Kind::kOutOfZone;
-  std::string name = {}, tag = {};
+  std::string name = {}, tag = {}, port_name = {};
+  bool has_subdomains = false;  // If true, the name exists even if the service does not.
   net::IpAddress address = {};
   std::string domain = {};  // The domain to use for names in the response.
 };

@@ -9,13 +9,18 @@ namespace quorate::frontend::dns {
 namespace {
 
 constexpr std::size_t kCacheBytesMax = 16 << 20;
+constexpr std::size_t kAliasesMax = 8;
 constexpr std::size_t kAdvertisedUdpBytes = 1232;  // Avoids IP fragmentation.
 
 std::size_t EstimateBytes(const Records& records) {
   std::size_t bytes = sizeof records + records.authority.size();
-  for (const Records::Alias& alias : records.aliases) bytes += sizeof alias + alias.target.size() + alias.body.size();
+  for (const auto& version : records.versions) bytes += sizeof version + version.first.service.size();
+  for (const Records::Answer& alias : records.aliases) bytes += sizeof alias + alias.body.size();
   for (const Records::Answer& answer : records.answers) bytes += sizeof answer + answer.body.size();
-  for (const Records::Glue& glue : records.glue) bytes += sizeof glue + glue.name.size() + glue.body.size();
+  for (const Records::Glue& glue : records.glue) {
+    bytes += sizeof glue + glue.name.size();
+    for (const std::string& body : glue.bodies) bytes += sizeof(std::string) + body.size();
+  }
   return bytes;
 }
 
@@ -91,27 +96,49 @@ ResponseSummary Responder::AppendRecords(const Query& query, const net::IpAddres
                                          std::string* out) {
   ResponseSummary summary{.code = query.refusal};
   if (query.refusal == Code::kNoError) {
-    summary = packer_.Pack(GetRecords(query), client, limit - (query.edns_bytes ? kOptBytes : 0), out);
+    const Records& records = FollowAliases(query, client);
+    summary = packer_.Pack(aliases_, records, client, limit - (query.edns_bytes ? kOptBytes : 0), out);
   }
   ++counters_.answers[summary.code];
   if (summary.truncated) ++counters_.truncated;
   return summary;
 }
 
-const Records& Responder::GetRecords(const Query& query) {
-  const std::uint64_t version = directory_.version();
-  if (std::exchange(cache_version_, version) != version || cache_bytes_ > kCacheBytesMax) {
+// Returns the records at the end of the chain of aliases, and leaves that chain in `aliases_`.
+const Records& Responder::FollowAliases(const Query& query, const net::IpAddress& client) {
+  static const Records kNoRecords{}, kEndlessChain{.code = Code::kServerFailure};
+  const std::uint64_t generation = directory_.generation();
+  if (std::exchange(cache_generation_, generation) != generation || cache_bytes_ > kCacheBytesMax) {
     cache_.clear();
     cache_bytes_ = 0;
   }
-  std::string key = net::LowerCase(query.name);  // Safe on wire format: length bytes are below 'A'.
-  Append16(static_cast<std::size_t>(query.type), &key);
-  const auto [cached, is_new] = cache_.try_emplace(key);
-  if (is_new) {
-    cached->second = LookUp(std::string_view(key).substr(0, query.name.size()), query.type, settings_, directory_);
-    cache_bytes_ += key.size() + EstimateBytes(cached->second);
+
+  aliases_.clear();
+  const Records* records = &GetRecords(query.name, query.type);
+  while (!records->aliases.empty()) {
+    if (aliases_.size() == kAliasesMax) return kEndlessChain;
+    aliases_.push_back(&packer_.ChooseAlias(*records, client));
+    if (query.type == Type::kCname) return kNoRecords;
+    records = &GetRecords(std::string_view(aliases_.back()->body).substr(kRecordHeaderBytes), query.type);
   }
-  return cached->second;
+
+  // The client resolves a target that has no answers here. NXDOMAIN would make it cache that the service is gone.
+  const bool ends_in_alias = !aliases_.empty() && records->answers.empty() && records->code != Code::kServerFailure;
+  return ends_in_alias ? kNoRecords : *records;
+}
+
+const Records& Responder::GetRecords(std::string_view name, Type type) {
+  std::string key = net::LowerCase(name);  // Safe on wire format: length bytes are below 'A'.
+  Append16(static_cast<std::size_t>(type), &key);
+  const auto [cached, is_new] = cache_.try_emplace(key);
+  Records& records = cached->second;
+  const auto is_current = [this](const auto& version) { return directory_.VersionOf(version.first) == version.second; };
+  if (!is_new && std::ranges::all_of(records.versions, is_current)) return records;
+
+  if (!is_new) cache_bytes_ -= key.size() + EstimateBytes(records);
+  records = LookUp(std::string_view(key).substr(0, name.size()), type, settings_, directory_);
+  cache_bytes_ += key.size() + EstimateBytes(records);
+  return records;
 }
 
 }  // namespace quorate::frontend::dns

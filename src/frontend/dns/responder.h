@@ -3,7 +3,8 @@
 // Invariants:
 // 1. A response is never answered, so two servers cannot be tricked into a loop.
 // 2. A UDP response exceeds its query in size only as far as AmplificationLimiter allows.
-// 3. Lookups are cached, up to a size limit, and only until the directory's version changes.
+// 3. Lookups are cached, up to a size limit, and only until a part of the catalog that they have read changes.
+//    A check that flaps thus invalidates only the names of the services that it concerns.
 #pragma once
 
 #include <cstddef>
@@ -13,6 +14,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "frontend/dns/amplification_limiter.h"
 #include "frontend/dns/record_packer.h"
@@ -42,7 +44,8 @@ class Responder {
  private:
   void BeginRequest(const Query& query, std::size_t bytes, const net::IpAddress& client, requests::Request* request);
   ResponseSummary AppendRecords(const Query& query, const net::IpAddress& client, std::size_t limit, std::string* out);
-  const Records& GetRecords(const Query& query);
+  const Records& FollowAliases(const Query& query, const net::IpAddress& client);
+  const Records& GetRecords(std::string_view name, Type type);
 
   const Settings& settings_;
   Directory& directory_;
@@ -53,8 +56,9 @@ class Responder {
   std::optional<net::IpAddress> client_address_;
   std::string space_;
   std::unordered_map<std::string, Records> cache_;  // Keyed by name and type.
-  std::uint64_t cache_version_ = 0;
+  std::uint64_t cache_generation_ = 0;
   std::size_t cache_bytes_ = 0;
+  std::vector<const Records::Answer*> aliases_;  // The chain that FollowAliases has chosen. It points into the cache.
 };
 
 }  // namespace quorate::frontend::dns

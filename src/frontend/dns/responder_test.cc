@@ -64,8 +64,14 @@ TEST_F(ResponderTest, UnknownNameReturnsServfailUntilMemberCatchesUp) {
   EXPECT_EQ(ResponseCode("web.service.consul"), Code::kNoError);
   EXPECT_EQ(ResponseCode("db.service.consul"), Code::kServerFailure);
   directory_.is_caught_up = true;
-  ++directory_.current_version;
   EXPECT_EQ(ResponseCode("db.service.consul"), Code::kNoSuchName);
+}
+
+TEST(DnsSettingsTest, KeysThatOlderMembersRefuseAreForwardedSeparately) {
+  const ForwardedSettings lists = SplitForForwarding(
+      "a_record_limit=1,trusted=::1,10.0.0.0/8, Recursor_Timeout =5s,node_ttl=1,recursor_strategy=random");
+  EXPECT_EQ(lists.original, "trusted=::1,10.0.0.0/8,node_ttl=1");
+  EXPECT_EQ(ParseSettings(lists.newer)->recursor_timeout_ns, 5 * kSecond);
 }
 
 }  // namespace

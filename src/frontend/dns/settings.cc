@@ -1,5 +1,7 @@
 #include "frontend/dns/settings.h"
 
+#include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "base/quantities.h"
@@ -39,6 +41,25 @@ Result<std::uint64_t> ParseBytesUpTo(std::string_view text, std::uint64_t max_by
   return Status::InvalidArgument("must be between 512 and " + std::to_string(max_bytes) + " bytes");
 }
 
+Result<std::uint64_t> ParseRecordCount(std::string_view text) {
+  std::uint64_t count = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+  if (error != std::errc() || end != text.data() + text.size())
+    return Status::InvalidArgument("must be a whole number");
+  return count;
+}
+
+Result<std::uint64_t> ParseRecursorTimeout(std::string_view text) {
+  Result<std::uint64_t> timeout_ns = ParseDuration(text, kSecond);
+  if (!timeout_ns.ok() || (*timeout_ns > 0 && *timeout_ns <= kRecursorTimeoutNsMax)) return timeout_ns;
+  return Status::InvalidArgument("must be above zero and at most an hour");
+}
+
+Result<bool> ParseIsRandom(std::string_view text) {
+  if (text != "sequential" && text != "random") return Status::InvalidArgument("must be sequential or random");
+  return text == "random";
+}
+
 Status ApplySetting(const std::string& key, const std::string& value, Settings& settings) {
   const auto set = [](auto& field, auto parsed) {
     if (parsed.ok()) field = *parsed;
@@ -56,10 +77,14 @@ Status ApplySetting(const std::string& key, const std::string& value, Settings& 
   if (key == "rate") return set(settings.rate_bytes, ParseBytesUpTo(value, kRateBytesMax));
   if (key == "trusted") return set(settings.trusted, net::ParseNetworks(value));
   if (key == "token_file") return set(settings.token, env::ReadTokenFile(value));
+  if (key == "a_record_limit") return set(settings.address_records_max, ParseRecordCount(value));
+  if (key == "recursor_timeout") return set(settings.recursor_timeout_ns, ParseRecursorTimeout(value));
+  if (key == "recursor_strategy") return set(settings.shuffles_recursors, ParseIsRandom(value));
   if (key == "recursors")
     return Status::InvalidArgument("recursive queries are not supported: put a resolver in front of Quorate");
-  const std::string suggestion(ClosestMatch(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl",
-                                                  "only_passing", "udp_bytes", "rate", "trusted", "token_file"}));
+  const std::string suggestion(
+      ClosestMatch(key, {"domain", "alt_domain", "node_ttl", "negative_ttl", "service_ttl", "only_passing", "udp_bytes",
+                         "rate", "trusted", "token_file", "a_record_limit", "recursor_timeout", "recursor_strategy"}));
   return Status::InvalidArgument("there is no such setting" +
                                  (suggestion.empty() ? "" : "; did you mean " + suggestion + "?"));
 }
@@ -93,6 +118,17 @@ Result<Settings> ParseSettings(std::string_view list, TokenFile token_file) {
     if (!status.ok()) return Status::InvalidArgument(key + ": " + status.message());
   }
   return settings;
+}
+
+ForwardedSettings SplitForForwarding(std::string_view list) {
+  constexpr std::string_view kNewerKeys[] = {"a_record_limit", "recursor_timeout", "recursor_strategy"};
+  ForwardedSettings lists;
+  for (const std::string_view part : SplitList(list)) {
+    const std::string key = net::LowerCase(Trim(part.substr(0, part.find('='))));
+    std::string& chosen = std::ranges::contains(kNewerKeys, key) ? lists.newer : lists.original;
+    chosen.append(chosen.empty() ? "" : ",").append(part);
+  }
+  return lists;
 }
 
 }  // namespace quorate::frontend::dns

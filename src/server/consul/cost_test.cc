@@ -2,6 +2,8 @@
 #include "base/testing/cost.h"
 
 #include "frontend/consul/api_testing.h"
+#include "frontend/dns/directory_testing.h"
+#include "frontend/dns/responder.h"
 #include "frontend/dns/zone.h"
 #include "server/consul/checks/alias.h"
 #include "server/consul/dns/catalog_directory.h"
@@ -38,10 +40,40 @@ TEST(ConsulDnsCostTest, LookupCostIsLinearInCatalogSize) {
       AddBigNode(n, &fixture);
       CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
                                  {"dc1", "n1", TestApi::kMaster, false, fixture.backend});
-      directory.version();
+      directory.generation();
       return MeasureCost([&] {
         const auto records = frontend::dns::LookUp(*frontend::dns::EncodeName(name), type, {}, directory);
         EXPECT_GE(records.answers.size(), type == Type::kTxt ? n : 1);
+      });
+    })) << name;
+  }
+}
+
+// With n lookups in a catalog of size n, the total is linear only if a lookup does not depend on the catalog's size.
+TEST(ConsulDnsCostTest, LookupAfterAnUnrelatedChangeDoesNotDependOnCatalogSize) {
+  using frontend::dns::Type;
+  for (const auto& [name, type] : {std::pair("7.2.0.192.in-addr.arpa", Type::kPtr),
+                                   {"8.2.0.192.in-addr.arpa", Type::kPtr},
+                                   {"web.service.consul", Type::kA},
+                                   {"q.query.consul", Type::kA}}) {
+    EXPECT_TRUE(CostGrowsLinearly(50, [name = name, type = type](std::size_t n) {
+      TestApi fixture;
+      AddBigNode(n, &fixture);
+      CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
+                                 {"dc1", "n1", TestApi::kMaster, false, fixture.backend});
+      const frontend::dns::Settings settings;
+      frontend::dns::Responder responder(settings, directory, /*seed=*/1);
+      std::string response;
+      return MeasureCost([&] {
+        for (std::size_t i = 0; i < n; ++i) {
+          const state::Operations changes{
+              Op(state::Verb::kSet, state::Node{"other"}),
+              Op(state::Verb::kSet, state::Service{"other", "db", "db", {std::to_string(i)}, "192.0.2.8"}),
+              Op(state::Verb::kSet, state::Check{"other", "c", "c", i % 2 == 0 ? state::kPassing : state::kCritical})};
+          EXPECT_TRUE(fixture.Apply(changes).failures.empty());
+          responder.AnswerOnStream(frontend::dns::MakeQuery(name, type), {}, &response);
+          EXPECT_EQ(frontend::dns::Read16(response.substr(6)), 1);
+        }
       });
     })) << name;
   }

@@ -3,7 +3,6 @@
 // the thread that owns the store.
 #pragma once
 
-#include <map>
 #include <memory>
 #include <string>
 
@@ -21,26 +20,25 @@ class CatalogDirectory final : public frontend::dns::Directory {
     std::string token;  // Empty selects the default token.
     bool only_passing = false;
     const host::GroupBackend& replica;
+    bool is_public = false;  // Without a token, all services and nodes are visible.
   };
 
   CatalogDirectory(const coord::consul::ChangeFeed& feed, frontend::consul::AclResolver& authority, Options options);
 
-  // Returns a number that grows whenever the answers may have changed. Call this before a lookup, because it also
-  // refreshes the token's permissions.
-  std::uint64_t version() override;
+  std::uint64_t generation() override;  // Also refreshes the token's permissions.
+  std::uint64_t VersionOf(const frontend::dns::Subject& subject) const override;
   bool caught_up() const override { return options_.replica.caught_up_once(); }
   bool may_answer() const override { return coord::RulesOf(options_.replica.serving_state()).stale_reads; }
   std::string datacenter() const override { return options_.datacenter; }
   std::optional<frontend::dns::Host> FindHost(std::string_view name) override;
-  std::vector<frontend::dns::Instance> FindService(std::string_view name, std::string_view tag) override;
+  std::vector<frontend::dns::Instance> FindService(const frontend::dns::ServiceSelector& selector) override;
   std::optional<frontend::dns::QueryResult> RunQuery(std::string_view name_or_id) override;
   std::optional<frontend::dns::AddressOwner> FindOwner(const net::IpAddress& address) override;
 
  private:
   using Rights = std::shared_ptr<const frontend::consul::Rights>;
-  // Everything that the answers depend on.
+  // Everything that the answers depend on, apart from their subjects.
   struct Inputs {
-    coord::consul::Index index = 0;
     Rights rights;
     bool caught_up = false;
     bool may_answer = false;
@@ -55,8 +53,7 @@ class CatalogDirectory final : public frontend::dns::Directory {
   const Options options_;
   const Rights no_rights_;
   Inputs inputs_;
-  std::uint64_t version_ = 0;
-  std::optional<std::map<net::IpAddress, frontend::dns::AddressOwner>> owners_;  // Built by the first reverse lookup.
+  std::uint64_t generation_ = 0;
 };
 
 }  // namespace quorate::server::consul

@@ -18,7 +18,7 @@ TEST(CatalogDirectoryTest, PreparedQueryKeepsNearAndResolvesAgentToTheLocalNode)
     ASSERT_TRUE(fixture.Apply(operations).failures.empty());
     CatalogDirectory directory(fixture.member.machine->consul(), fixture.api.acl_resolver(),
                                {"dc1", "n1", TestApi::kMaster, false, fixture.backend});
-    directory.version();
+    directory.generation();
     const auto result = directory.RunQuery("q");
     ASSERT_TRUE(result.has_value());
     EXPECT_EQ(result->near, expected);

@@ -24,8 +24,11 @@ ForwardedQueries::View::View(ForwardedQueries& owner, frontend::dns::Settings ag
 
 Result<std::string> ForwardedQueries::Answer(const frontend::consul::Request& request) {
   using frontend::dns::ParsedName;
+  std::string list = request["settings"];
+  if (const std::string& newer = request["newer-settings"]; !newer.empty())
+    list.append(list.empty() ? "" : ",").append(newer);
   ASSIGN_OR_RETURN(frontend::dns::Settings settings,
-                   frontend::dns::ParseSettings(request["settings"], frontend::dns::TokenFile::kIgnore));
+                   frontend::dns::ParseSettings(list, frontend::dns::TokenFile::kIgnore));
   const std::optional<net::IpAddress> client = net::IpAddress::Parse(request["client"]);
   const std::optional<frontend::dns::Query> query = frontend::dns::ParseQuery(request.body);
   if (!client || !query || query->name.empty()) return Status::InvalidArgument("not a DNS query of an agent");
@@ -34,7 +37,7 @@ Result<std::string> ForwardedQueries::Answer(const frontend::consul::Request& re
   // Only a prepared query can depend on the agent's node.
   const ParsedName name = frontend::dns::ParseName(net::LowerCase(query->name), settings, net::LowerCase(datacenter_));
   const std::string node = name.kind == ParsedName::Kind::kQuery ? request.node : "";
-  const std::tuple key(request["settings"], request.token, node);
+  const std::tuple key(list, request.token, node);
   if (views_.size() == kViewsMax && !views_.contains(key))
     views_.erase(std::next(views_.begin(), static_cast<std::ptrdiff_t>(random_.Below(kViewsMax))));
   frontend::dns::Responder& responder =

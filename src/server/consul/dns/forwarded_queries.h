@@ -1,8 +1,8 @@
 // ForwardedQueries answers the DNS queries that agents forward to the Consul port. Each query is answered with its
 // agent's settings and ACL token. It runs on the main thread.
 //
-// The request's body is the query. Its parameters are `settings` (frontend/dns/settings.h), `client` (an IP address)
-// and `tcp`. The agent limits amplification itself, because only the agent sends datagrams.
+// The request's body is the query. Its parameters are `settings` and `newer-settings` (frontend/dns/settings.h),
+// `client` (an IP address) and `tcp`. The agent limits amplification itself, because only the agent sends datagrams.
 #pragma once
 
 #include <map>
