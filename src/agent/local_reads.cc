@@ -114,30 +114,26 @@ Result<net::HttpResponse> LocalReads::ReadHealth(const std::string& path, bool a
 
 Status LocalReads::ListServices(const std::string& filter_text, const frontend::consul::Rights& rights,
                                 frontend::consul::Output& out) const {
-  const auto write = [](frontend::consul::Output& to, const coord::consul::Service& service) {
-    frontend::consul::WriteAgentJson(to, service);
-  };
-  const auto filter = frontend::consul::Filter::Create(filter_text, *frontend::consul::SchemaSample().service, write);
+  const auto filter = frontend::consul::Filter::Create(filter_text, frontend::consul::ServiceSchema());
   RETURN_IF_ERROR(filter.ok() ? filter->Prepare(out) : filter.status());
   for (const auto& [key, entry] : state_.entries()) {
     if (key.is_check || entry.removed || !rights.CanRead(frontend::consul::Resource::kService, entry.service.name))
       continue;
-    if (filter->Matches(entry.service, write, out)) write(out.Key(entry.service.id), entry.service);
+    if (filter->Matches({.service = &entry.service}, out))
+      frontend::consul::WriteAgentJson(out.Key(entry.service.id), entry.service);
   }
   return Status::Ok();
 }
 
 Status LocalReads::ListChecks(const std::string& filter_text, const frontend::consul::Rights& rights,
                               frontend::consul::Output& out) const {
-  const auto write = [](frontend::consul::Output& to, const coord::consul::Check& check) {
-    frontend::consul::WriteAgentJson(to, check, nullptr);
-  };
-  const auto filter = frontend::consul::Filter::Create(filter_text, *frontend::consul::SchemaSample().checks[0], write);
+  const auto filter = frontend::consul::Filter::Create(filter_text, frontend::consul::CheckSchema());
   RETURN_IF_ERROR(filter.ok() ? filter->Prepare(out) : filter.status());
   for (const auto& [key, entry] : state_.entries()) {
     if (!key.is_check || entry.removed || out.full()) continue;
     const coord::consul::Check check = CurrentCheck(key);
-    if (rights.CanSeeIgnoringNode(check) && filter->Matches(check, write, out)) write(out.Key(check.id), check);
+    if (rights.CanSeeIgnoringNode(check) && filter->Matches({.check = &check}, out))
+      frontend::consul::WriteAgentJson(out.Key(check.id), check, nullptr);
   }
   return Status::Ok();
 }

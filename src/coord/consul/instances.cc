@@ -9,6 +9,15 @@ Checks ChecksOwnedBy(const Store& store, std::string_view owner) {
   return checks;
 }
 
+// Steps through all ranges together, so the longer ones are not walked to their ends. REQUIRES at least one range.
+Store::Range<Node> ShortestOf(const std::vector<Store::Range<Node>>& ranges) {
+  std::vector<Store::Range<Node>> rests = ranges;
+  for (std::size_t i = 0;; i = (i + 1) % rests.size()) {
+    if (rests[i].empty()) return ranges[i];
+    ++rests[i].bounds.first;
+  }
+}
+
 }  // namespace
 
 Instance InstanceOf(const Store& store, const Service& service, const Instance* previous) {
@@ -61,6 +70,28 @@ bool ContainsAll(const Pairs& meta, const Pairs& wanted) {
     const auto found = std::ranges::lower_bound(meta, pair.name, {}, &Pair::name);
     return found != meta.end() && *found == pair;
   });
+}
+
+std::vector<const Node*> NodesWithMeta(const Store& store, const Pairs& wanted) {
+  std::vector<const Node*> nodes;
+  const auto add_matching = [&](const Store::Range<Node>& candidates) {
+    for (const Node& node : candidates) {
+      if (ContainsAll(node.meta, wanted)) nodes.push_back(&node);
+    }
+  };
+  if (wanted.empty()) {
+    add_matching(store.All<Node>());
+    return nodes;
+  }
+
+  std::vector<Store::Range<Node>> ranges;
+  ranges.reserve(wanted.size());
+  for (const Pair& pair : wanted) ranges.push_back(store.Lookup<Node>(By::kMeta, MetaOwner(pair)));
+  add_matching(ShortestOf(ranges));
+  const std::ptrdiff_t indexed_count = std::ssize(nodes);
+  add_matching(store.Lookup<Node>(By::kMeta));
+  std::ranges::inplace_merge(nodes, nodes.begin() + indexed_count, {}, [](const Node* node) { return KeyOf(*node); });
+  return nodes;
 }
 
 }  // namespace quorate::coord::consul

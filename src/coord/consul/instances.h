@@ -71,5 +71,8 @@ class TagMatcher {
 
 // Returns true if `meta`, which must be sorted by name, contains every pair in `wanted`.
 bool ContainsAll(const Pairs& meta, const Pairs& wanted);
+// Returns the nodes whose metadata contains every pair in `wanted`, ordered by key. It visits only the nodes that have
+// the rarest of these pairs.
+std::vector<const Node*> NodesWithMeta(const Store& store, const Pairs& wanted);
 
 }  // namespace quorate::coord::consul

@@ -20,6 +20,7 @@
 #include "frontend/consul/renewal_batcher.h"
 #include "frontend/consul/request.h"
 #include "frontend/consul/rights.h"
+#include "frontend/consul/sharing/shared_answers.h"
 #include "frontend/consul/telemetry.h"
 #include "net/http/http_server.h"
 
@@ -54,6 +55,7 @@ class Api final : public net::HttpService {
   // One failed ACL condition refuses a whole batch, so the retries must not share a batch with conditions.
   RenewalBatcher& conditional_renewals() { return conditional_renewals_; }
   LongReads& long_reads() { return long_reads_; }
+  SharedAnswers& shared_answers() { return shared_answers_; }
   // Small requests have their own pacer, so that they never queue behind lists and large bodies.
   env::Pacer& pacer(bool small) { return small ? small_pacer_ : large_pacer_; }
   Telemetry& telemetry() { return telemetry_; }
@@ -88,6 +90,7 @@ class Api final : public net::HttpService {
   RenewalBatcher renewals_{group_};
   RenewalBatcher conditional_renewals_{group_};
   LongReads long_reads_{group_};
+  SharedAnswers shared_answers_;
   env::Pacer small_pacer_{group_.executor, group_.clock}, large_pacer_{group_.executor, group_.clock};
   Counts counts_;
   Telemetry telemetry_{group_.clock};

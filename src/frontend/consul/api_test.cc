@@ -67,6 +67,7 @@ TEST_F(ConsulApiTest, RepeatedCachedReadIsAHitThatReportsItsAgeAndNeedsNoLeader)
                          {"X-Consul-Knownleader", known_leader},
                          {"X-Consul-Lastcontact", last_contact}};
     all.insert(all.end(), of_cache.begin(), of_cache.end());
+    all.emplace_back("Vary", "Accept-Encoding");
     return all;
   };
   const std::string line = "GET health/service/web?cached";

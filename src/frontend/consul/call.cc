@@ -20,6 +20,7 @@ constexpr std::uint64_t kCommandBytesMax = kBodyBytesMax + (64 << 10);
 constexpr std::uint64_t kJitterDivisor = 16;  // Waits last up to 1/16 longer than requested, which clients expect.
 constexpr std::size_t kSmallBodyBytesMax = 16 << 10;
 constexpr std::size_t kLoopBudget = 2 << 20;  // Allows a few milliseconds of rendering.
+constexpr std::size_t kSharedListLoopBudget = 512 << 10;
 
 Status ResponseTooLarge() {
   return {StatusCode::kInternal,
@@ -47,6 +48,12 @@ int HttpStatusOf(StatusCode code) {
     default:
       return 500;
   }
+}
+
+Index IndexOfTopics(const Store& store, const Strings& topics) {
+  Index index = 0;
+  for (const std::string& topic : topics) index = std::max(index, IndexOf(store, topic));
+  return index;
 }
 
 void RecordWriteTime(Api& api, const Route& route, std::uint64_t start_ns) {
@@ -266,9 +273,7 @@ Status Call::Authorize(AccessLevel level, Resource resource, std::string_view na
 // ---- Blocking queries
 
 bool Call::BlockIfUnchanged(const Strings& topics) {
-  Index index = 0;
-  for (const std::string& topic : topics) index = std::max(index, IndexOf(store(), topic));
-  return BlockIfUnchanged(index, topics, false);
+  return BlockIfUnchanged(IndexOfTopics(store(), topics), topics, false);
 }
 
 bool Call::BlockIfUnchanged(Index index, const Strings& topics, bool as_prefixes) {
@@ -483,7 +488,7 @@ Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
     Output out(kLoopBudget);
     RETURN_IF_ERROR(render(out));
     if (!out.full()) return then(*this, out);
-    if (!api.long_reads().IsIdle(queue) || !HasCapacity()) {
+    if (!MayRenderInBackground(queue)) {
       if (!proposed_) {
         AwaitTurn(queue, &Call::RunHandler);
       } else {  // The write must not be repeated. The renderer owns the outcome and points to no stored record.
@@ -494,6 +499,58 @@ Status Call::Render(Renderer render, RenderQueue queue, OutputHandler then) {
       return {};
     }
   }
+  return RenderInBackground(std::move(render), queue, std::move(then));
+}
+
+Status Call::RespondWithSharedList(const Strings& topics, RenderQueue queue, const Gather& gather) {
+  const Index index = IndexOfTopics(store(), topics);
+  if (index <= request.index && WaitForChange(topics)) return {};
+  const Index version = request["near"].empty() ? index : std::max(index, IndexOf(store(), TopicOf(TopicKind::kNotes)));
+  if (oldest_version_ == 0) oldest_version_ = version;
+
+  SharedAnswers& shared = api.shared_answers();
+  const std::string key = SharedAnswers::KeyOf(route_.path, request, node());
+  if (const SharedAnswer* answer = shared.Find(key, oldest_version_, version, rights())) return SendShared(*answer);
+  const bool is_large = shared.IsLarge(key);
+  if (is_large && !MayRenderInBackground(queue)) {
+    AwaitTurn(queue, &Call::RunHandler);
+    return {};
+  }
+
+  VisibilityRecorder recorder(rights());
+  Renderer render = [list = gather(recorder), pretty = request.Has("pretty"),
+                     gzip = request.accepts_gzip](Output& out) {
+    RETURN_IF_ERROR(list(out));
+    if (pretty) out.Indent();
+    if (gzip) out.Compress();
+    return Status();
+  };
+  OutputHandler share = [key, answer = SharedAnswer{version, index, recorder.Take()}](Call& call, Output& out) mutable {
+    auto body = std::make_shared<net::SharedBody>(out.Take());
+    body->bytes.shrink_to_fit();
+    answer.body = std::move(body);
+    answer.compressed = out.compressed();
+    Status sent = call.SendShared(answer);
+    call.api.shared_answers().Add(key, std::move(answer), call.rights());
+    return sent;
+  };
+
+  if (!is_large) {
+    Output out(kSharedListLoopBudget);
+    RETURN_IF_ERROR(render(out));
+    if (!out.full()) return share(*this, out);
+    shared.MarkLarge(key);
+  }
+  if (MayRenderInBackground(queue)) return RenderInBackground(std::move(render), queue, std::move(share));
+  AwaitTurn(queue, &Call::RunHandler);
+  return {};
+}
+
+bool Call::MayRenderInBackground(RenderQueue queue) const {
+  return has_turn_ || (api.long_reads().IsIdle(queue) && HasCapacity());
+}
+
+Status Call::RenderInBackground(Renderer render, RenderQueue queue, OutputHandler then) {
   cancelled_ = std::make_shared<std::atomic<bool>>(false);
   api.long_reads().Start(queue, std::move(render), cancelled_,
                          [weak = weak_from_this(), then = std::move(then)](const Status& status, Output& out) {
@@ -522,19 +579,33 @@ void Call::AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume) {
   });
 }
 
-// If the port has no capacity for the response to a read, the response is discarded and rebuilt later.
+// If the port has no capacity for the response to a read, returns true. The response must then be discarded, and the
+// handler runs again later.
+bool Call::WaitForRoom(std::size_t body_bytes) {
+  constexpr std::size_t kAlwaysSentBytes = 4096;
+  const auto size = body_bytes > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
+  if (proposed_ || capacity_checked_ || body_bytes <= kAlwaysSentBytes || exchange_.HasRoom(size)) return false;
+  exchange_.WhenRoom(size, [retry = BindCallback(&Call::Run)] { retry({}); });
+  return true;
+}
+
 Status Call::Send(int status, const char* type, std::string body) {
   if (tentative_) return RunAfterBarrier();
-  constexpr std::size_t kAlwaysSentBytes = 4096;
-  const auto size = body.size() > net::kLargeAnswerBytes ? net::AnswerSize::kLarge : net::AnswerSize::kSmall;
-  if (!proposed_ && !capacity_checked_ && body.size() > kAlwaysSentBytes && !exchange_.HasRoom(size)) {
-    exchange_.WhenRoom(size, [retry = BindCallback(&Call::Run)] { retry({}); });
-  } else {
-    if (status == 409 && description() != nullptr)
-      description()->denied = body.find(Denied().message()) != std::string::npos;
-    SetOutcome(StatusCode::kOk);
-    exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
-  }
+  if (WaitForRoom(body.size())) return {};
+  if (status == 409 && description() != nullptr)
+    description()->denied = body.find(Denied().message()) != std::string::npos;
+  SetOutcome(StatusCode::kOk);
+  exchange_.Respond({status, type, std::move(body), std::exchange(headers_, {})});
+  return {};
+}
+
+Status Call::SendShared(const SharedAnswer& answer) {
+  if (WaitForRoom(answer.body->bytes.size())) return {};
+  AddIndexHeaders(answer.index);
+  AddHeader("Vary", "Accept-Encoding");
+  if (answer.compressed) AddHeader("Content-Encoding", "gzip");
+  SetOutcome(StatusCode::kOk);
+  exchange_.RespondWithShared({200, kJsonType, "", std::exchange(headers_, {})}, answer.body);
   return {};
 }
 

@@ -109,6 +109,12 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
     });
   }
 
+  // Implements a blocking query for a list that callers share (sharing/shared_answers.h). If there is no answer to
+  // share, it calls `gather`, and runs the Renderer that results. `gather` must not use the call's rights or token, and
+  // may read only records whose change touches one of `topics`, and the coordinates for ?near.
+  using Gather = std::function<Renderer(VisibilityRecorder&)>;
+  Status RespondWithSharedList(const Strings& topics, RenderQueue queue, const Gather& gather);
+
   // A Transfer sends or receives a body of any size, in steps that are short enough for the event loop. A step that
   // does not end the call must arrange for the next one, through ContinueTransfer, ReadPiece or SendPiece.
   struct Transfer {
@@ -145,6 +151,10 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   std::uint64_t StalenessBoundNs() const;  // From ?max_stale and the listener. Zero means no bound.
   Status RunWhenFresh();
   bool HasCapacity() const { return reserved_ || exchange_.HasRoom(net::AnswerSize::kLarge); }
+  bool MayRenderInBackground(RenderQueue queue) const;
+  Status RenderInBackground(Renderer render, RenderQueue queue, OutputHandler then);
+  Status SendShared(const SharedAnswer& answer);
+  bool WaitForRoom(std::size_t body_bytes);
   void AwaitTurn(RenderQueue queue, std::function<Status(Call&)> resume);
   void Finish(const Status& status);
   void SetOutcome(StatusCode code) const;
@@ -158,6 +168,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
   std::unique_ptr<Transfer> transfer_;
   bool awaits_writable_ = false;
   env::TimerId timer_ = 0;
+  Index oldest_version_ = 0;  // The version of a shared list when the call was first ready to respond.
   std::shared_ptr<std::atomic<bool>> cancelled_;  // Stops the background renderer when set.
   bool has_turn_ = false, reserved_ = false, freshness_requested_ = false;
   bool capacity_checked_ = false;  // Set while sending a response that was rendered in the background.

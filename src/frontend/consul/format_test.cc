@@ -110,15 +110,6 @@ TEST_F(ConsulFormatTest, CatalogAndAgentHaveTheirOwnFormatsForAService) {
             R"("EnableTagOverride":true,"ContentHash":"f"})");
 }
 
-TEST_F(ConsulFormatTest, SchemaSampleAlsoHasTheMeshFieldsThatFiltersSelect) {
-  EXPECT_EQ(AgentJson(*SchemaSample().service),
-            R"({"Kind":"","ID":"","Service":"","Tags":[""],"Meta":{"*":""},"Port":0,"Address":"",)"
-            R"("TaggedAddresses":{"*":{"Address":"","Port":0}},"Weights":{"Passing":1,"Warning":1},)"
-            R"("EnableTagOverride":false,"Proxy":{"DestinationServiceName":"","DestinationServiceID":"",)"
-            R"("LocalServiceAddress":"","LocalServicePort":0,"Upstreams":[{"DestinationName":""}]},)"
-            R"("Connect":{"Native":false}})");
-}
-
 TEST_F(ConsulFormatTest, QueryMetaReportsTheLeaderAndTheConsistencyMode) {
   EXPECT_EQ(Written([](Output& out) { WriteQueryMeta(out, true, "stale"); }),
             R"("Index":0,"LastContact":0,"KnownLeader":true,"ConsistencyLevel":"stale")");

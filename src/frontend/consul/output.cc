@@ -1,6 +1,9 @@
 #include "frontend/consul/output.h"
 
+#include <zlib.h>
+
 #include "base/base64.h"
+#include "base/check.h"
 #include "base/json_string.h"
 #include "frontend/consul/text_util.h"
 
@@ -114,6 +117,27 @@ void Output::Indent() {
     text_ += json.substr(begin, at + 1 - begin);
   }
   text_ += '\n';
+}
+
+void Output::Compress() {
+  constexpr std::size_t kPacketBytes = 1'400;
+  constexpr int kLevel = 3;  // Higher levels take twice the time, and save little on lists.
+  constexpr int kGzipWindowBits = 16 + MAX_WBITS, kMemoryLevel = 8;
+  if (text_.size() < kPacketBytes || !ChargeWork(text_.size())) return;
+
+  std::string plain = Take();
+  z_stream stream{};
+  CHECK(deflateInit2(&stream, kLevel, Z_DEFLATED, kGzipWindowBits, kMemoryLevel, Z_DEFAULT_STRATEGY) == Z_OK);
+  stream.next_in = reinterpret_cast<Bytef*>(plain.data());
+  stream.avail_in = static_cast<uInt>(plain.size());
+  text_.resize_and_overwrite(deflateBound(&stream, plain.size()), [&stream](char* buffer, std::size_t size) {
+    stream.next_out = reinterpret_cast<Bytef*>(buffer);
+    stream.avail_out = static_cast<uInt>(size);
+    CHECK(deflate(&stream, Z_FINISH) == Z_STREAM_END);
+    return stream.total_out;
+  });
+  deflateEnd(&stream);
+  compressed_ = true;
 }
 
 }  // namespace quorate::frontend::consul

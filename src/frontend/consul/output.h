@@ -48,6 +48,9 @@ class Output {
   bool ChargeWork(std::uint64_t work);
   // Closes all open objects and arrays, and reformats the text with line breaks and indentation.
   void Indent();
+  // Closes all open objects and arrays, and replaces the text with its gzip encoding, unless it is too short to gain.
+  void Compress();
+  bool compressed() const { return compressed_; }
 
   // Returns true if the size limit was exceeded or the output was cancelled. A full output is incomplete, and must not
   // be sent.
@@ -60,7 +63,7 @@ class Output {
   std::string pending_brackets_;  // The closing brackets of the open objects and arrays.
   std::size_t bytes_max_ = 256 << 20;
   const std::atomic<bool>* cancelled_ = nullptr;
-  bool budgeted_ = false, stopped_ = false;
+  bool budgeted_ = false, stopped_ = false, compressed_ = false;
 };
 
 }  // namespace quorate::frontend::consul

@@ -22,6 +22,15 @@ Status CheckTenant(const char* source, std::string_view name, const char* featur
                     " are a Consul Enterprise feature");
 }
 
+// An encoding with the weight zero, as in "gzip;q=0.0", is one that the client refuses.
+bool AcceptsGzip(std::string_view accept_encoding) {
+  return !accept_encoding.empty() && std::ranges::any_of(SplitList(accept_encoding), [](std::string_view element) {
+    const std::size_t weight = element.find(';');
+    const bool is_refused = weight != element.npos && element.find_first_of("123456789", weight) == element.npos;
+    return !is_refused && Lower(Trim(element.substr(0, weight))) == "gzip";
+  });
+}
+
 }  // namespace
 
 [[gnu::flatten]] Status Request::Parse(std::string_view query, const net::HttpHeaders& headers) {
@@ -48,6 +57,8 @@ Status CheckTenant(const char* source, std::string_view name, const char* featur
   wants_text = header("accept").starts_with("text/plain") || (*this)["format"] == "text";
   wants_prometheus = (*this)["format"] == "prometheus" ||
                      header("accept").find("application/openmetrics-text") != std::string_view::npos;
+  // An agent keeps the responses to ?cached reads for all of its clients, whichever encodings they accept.
+  accepts_gzip = AcceptsGzip(header("accept-encoding")) && (node.empty() || !Has("cached"));
   RETURN_IF_ERROR(CheckTenant("query parameter: \"ns\"", (*this)["ns"], "Namespaces"));
   RETURN_IF_ERROR(CheckTenant("query parameter: \"partition\"", (*this)["partition"], "Partitions"));
   RETURN_IF_ERROR(CheckTenant("header: \"X-Consul-Namespace\"", header("x-consul-namespace"), "Namespaces"));

@@ -40,7 +40,7 @@ struct Request {
   std::string node_secret, certificate_name;  // Set only in the requests that an agent makes for itself.
   bool from_administrator = false;            // The client presented the certificate of an administrator of the space.
   std::unique_ptr<const ConsoleCaller> console;  // Set if the console makes the request.
-  bool wants_text = false, wants_prometheus = false;
+  bool wants_text = false, wants_prometheus = false, accepts_gzip = false;
   bool stale = false, consistent = false, cached = false;
   std::uint64_t stale_ns_max = 0;  // Zero means no limit.
   Index index = 0;

@@ -1,15 +1,17 @@
 // Rights holds the merged ACL rules of one token and answers permission checks. AclResolver finds the token for a
-// secret and caches its Rights. AclResolver runs on the main thread. The Rights that it returns are immutable, and may
-// be read on any thread.
+// secret and caches its Rights. It parses each policy once, and tokens with the same grants share their Rights.
+// AclResolver runs on the main thread. The Rights that it returns are immutable, and may be read on any thread.
 //
 // An exact rule takes precedence over the longest matching prefix rule, which takes precedence over the default policy.
 // If two rules have the same target, deny wins; otherwise the higher access level wins.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/node_hash_map.h>
+
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 
@@ -46,11 +48,11 @@ class Rights {
   }
   // Returns false if no name that begins with `prefix` can be read. A list request can then skip reading the state.
   bool CanReadAny(Resource resource, std::string_view prefix = {}) const;
+  bool CanReadAll(Resource resource) const;  // Takes constant time.
   // Returns true if every key that begins with `prefix` can be written.
   bool CanWriteTree(std::string_view prefix) const;
   bool CanSee(const Instance& instance) const;
   bool CanSeeAnyInstance() const { return CanReadAny(Resource::kNode) && CanReadAny(Resource::kService); }
-  bool CanSee(const Check& check) const;
   // For a service check, requires only the right to read the service.
   bool CanSeeIgnoringNode(const Check& check) const;
   // These return true if the token may write both the given record and any stored record that it would replace.
@@ -68,6 +70,7 @@ class Rights {
   using Levels = std::map<std::string, AccessLevel, std::less<>>;
   struct Rules {
     Levels exact, prefixes;
+    bool has_deny = false;
   };
 
   bool default_allow_;
@@ -88,16 +91,29 @@ class AclResolver {
   void SetDefaultToken(std::string secret) { default_token_ = std::move(secret); }
 
  private:
-  // `granted` has the ids of the policies that were already added, so that each is parsed once.
-  void AddGrants(const Store& store, const Grants& grants, std::set<std::string>* granted, Rights* rights) const;
+  struct ParsedRules {
+    std::size_t number = 0;  // Identifies the text among the cached ones.
+    std::vector<Rule> rules;
+  };
+  struct Sources;
+
+  void ClearCachesIfLarge(const Store& store);
+  const ParsedRules& Parse(const std::string& text, Syntax syntax);
+  void AddGrants(const Store& store, const Grants& grants, Sources* sources);
+  std::shared_ptr<const Rights> Merge(const Sources& sources);
 
   const Options& options_;
   const env::Clock& clock_;
   std::string default_token_;
   std::shared_ptr<Rights> full_rights_;
-  std::map<std::string, std::shared_ptr<const Rights>> cache_;  // Keyed by accessor id.
+
+  // These caches are keyed by content, so no change of the ACLs outdates them.
+  absl::node_hash_map<std::string, ParsedRules> policies_by_text_, legacy_rules_by_text_;
+  absl::flat_hash_map<std::string, std::shared_ptr<const Rights>> rights_by_sources_;
   std::size_t cache_bytes_ = 0;
-  Index cache_index_ = 0;
+
+  absl::flat_hash_map<std::string, std::shared_ptr<const Rights>> rights_by_accessor_;  // As of acl_index_.
+  Index acl_index_ = 0;
 };
 
 }  // namespace quorate::frontend::consul

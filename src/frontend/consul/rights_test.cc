@@ -86,12 +86,10 @@ TEST_F(ConsulRightsTest, InstancesAndChecksAreVisibleWithReadAccessToTheirNodeAn
   const Rights rights = WithRules("node yes {policy=read} service yes {policy=read}");
   for (const Node& node : {Node{"yes"}, Node{"no"}}) {
     const bool reads_node = node.name == "yes";
-    EXPECT_EQ(rights.CanSee(Check{node.name}), reads_node);
     EXPECT_EQ(rights.CanSeeIgnoringNode(Check{node.name}), reads_node);
     for (const Service& service : {Service{.name = "yes"}, Service{.name = "no"}}) {
       const Check check{.node = node.name, .service_name = service.name};
       EXPECT_EQ(rights.CanSee(Instance{&node, &service}), reads_node && service.name == "yes");
-      EXPECT_EQ(rights.CanSee(check), reads_node && service.name == "yes");
       EXPECT_EQ(rights.CanSeeIgnoringNode(check), service.name == "yes");
     }
   }
@@ -149,12 +147,44 @@ TEST_F(ConsulRightsTest, ImportedRulesThatDoNotParseDenyEverything) {
   EXPECT_FALSE(Resolve({.legacy_rules = "{"})->CanRead(kKey, "a"));
 }
 
-TEST_F(ConsulRightsTest, CachedRightsLastUntilAnAclChangesOrTheTokenExpires) {
+TEST_F(ConsulRightsTest, TokensWithTheSameGrantsShareRightsThatOtherChangesDoNotRebuild) {
+  server.Apply({Op(Verb::kSet, Policy{"p", "p", "", "key a {policy=read}"})});
+  const auto first = Resolve({.grants = {{"p"}}});
+  server.Apply({Op(Verb::kSet, Token{"login", "login", "", {{"p"}}}), Op(Verb::kSet, Policy{"other", "other"})});
+  EXPECT_EQ(RightsOf("t"), first);
+  EXPECT_EQ(RightsOf("login"), first);
+}
+
+TEST_F(ConsulRightsTest, EachChangeOfATokensSourcesAppliesAtOnce) {
+  server.Apply({Op(Verb::kSet, Policy{"p", "p", "", "key a {policy=read}"}), Op(Verb::kSet, Role{"r", "r"})});
+  EXPECT_EQ(AccessTo(*Resolve({.grants = {{"p"}}, .roles = {"r"}}), kKey, {"a", "b"}), "r-");
+  const std::pair<Operation, const char*> steps[] = {
+      {Op(Verb::kSet, Policy{"p", "p", "", "key a {policy=write}"}), "w-"},
+      {Op(Verb::kSet, Role{"r", "r", "", {{"q"}}}), "w-"},
+      {Op(Verb::kSet, Policy{"q", "q", "", "key b {policy=read}"}), "wr"},
+      {Op(Verb::kImport, Policy{"q", "q", "", "key a {policy=deny}"}), "--"},
+      {Op(Verb::kSet, Policy{"q", "q", "", "key a {policy=deny}", {"elsewhere"}}), "w-"},
+      {Op(Verb::kSet, Policy{"q", "q", "", "key b {policy=read}"}), "wr"},
+      {Op(Verb::kDelete, Role{"r"}), "w-"},
+      {Op(Verb::kDelete, Policy{"p"}), "--"}};
+  for (const auto& [change, access] : steps) {
+    server.Apply({change});
+    EXPECT_EQ(AccessTo(*RightsOf("t"), kKey, {"a", "b"}), access);
+  }
+}
+
+TEST_F(ConsulRightsTest, RightsStayRightWhileOutdatedPoliciesFillAndClearTheCache) {
+  Resolve({.grants = {{"p"}}});
+  for (const std::string& key : Numbered(600, "k#")) {
+    server.Apply({Op(Verb::kSet, Policy{"p", "p", "", "key " + key + " {policy=read}"})});
+    ASSERT_EQ(RightsOf("t")->RulesFor(kKey).at(0).name, key);
+  }
+}
+
+TEST_F(ConsulRightsTest, CachedRightsEndWhenTheTokenExpires) {
   const auto first = Resolve({.expires_ns = 100});
   server.clock.wall_ns = 99;
   EXPECT_EQ(RightsOf("t"), first);
-  server.Apply({Op(Verb::kSet, Policy{"p", "p"})});
-  EXPECT_NE(RightsOf("t"), first);
   server.clock.wall_ns = 100;
   EXPECT_EQ(resolver.RightsOf(server.store(), "t").status(), AclNotFound());
 }

@@ -60,12 +60,23 @@ struct HttpResponse {
   HttpHeaders headers = {};  // besides those of the message's type and length
 };
 
+// A body that many responses of one listener have in common.
+struct SharedBody {
+  std::string bytes;
+  mutable std::size_t senders = 0;  // For the listener, which counts the bytes once while any connection sends them.
+};
+
 using BodyCallback = std::function<void(std::string piece)>;  // An empty piece ends the body.
 
 class HttpExchange {
  public:
   virtual ~HttpExchange() = default;
   virtual void Respond(HttpResponse response) = 0;  // the whole answer
+  // Like Respond, for `head` without a body. Over HTTP/1.1, a client that reads slowly holds no copy of the body.
+  virtual void RespondWithShared(HttpResponse head, const std::shared_ptr<const SharedBody>& body) {
+    head.body = body->bytes;
+    Respond(std::move(head));
+  }
   // An answer in pieces: `head` without a body, any number of pieces, the end.
   virtual void Begin(const HttpResponse& head) = 0;
   virtual void Write(std::string piece) = 0;

@@ -1,5 +1,6 @@
 #include "net/server/h1_exchange.h"
 
+#include <algorithm>
 #include <boost/beast/http/status.hpp>
 #include <string_view>
 #include <utility>
@@ -44,6 +45,7 @@ H1Exchange::H1Exchange(H1ServerSession& session, bool http10, bool head_only)
 }
 
 H1Exchange::~H1Exchange() {
+  ReleaseSharedBody();
   session_.TakeOutput(held_bytes());
 }
 
@@ -66,12 +68,33 @@ void H1Exchange::Push(std::string bytes) {
   session_.Touch();
 }
 
-void H1Exchange::Respond(HttpResponse response) {
-  if (ended_ || begun_) return;
+std::string H1Exchange::EndWithHead(HttpResponse& response, std::size_t body_bytes) {
   ended_ = true;
   if (edit_headers_) edit_headers_(&response.headers);
-  std::string head =
-      FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = response.body.size()});
+  return FormatHead(response, {.keep_alive = session_.keep_alive(), .http10 = http10_, .length = body_bytes});
+}
+
+void H1Exchange::RespondWithShared(HttpResponse head, const std::shared_ptr<const SharedBody>& body) {
+  if (ended_ || begun_) return;
+  Push(EndWithHead(head, body->bytes.size()));
+  if (!head_only_) {
+    shared_body_ = body;
+    shared_rest_ = body->bytes;
+    if (body->senders++ == 0) session_.AddOutput(body->bytes.size());
+    request_.AddOutput(body->bytes.size());
+  }
+  request_.Respond(OutcomeOfHttpStatus(head.status));
+}
+
+void H1Exchange::ReleaseSharedBody() {
+  shared_rest_ = {};
+  const std::shared_ptr<const SharedBody> body = std::move(shared_body_);
+  if (body != nullptr && --body->senders == 0) session_.TakeOutput(body->bytes.size());
+}
+
+void H1Exchange::Respond(HttpResponse response) {
+  if (ended_ || begun_) return;
+  std::string head = EndWithHead(response, response.body.size());
   if (head_only_) response.body.clear();
 
   if (response.body.size() <= head.capacity() - head.size()) {
@@ -161,8 +184,13 @@ std::string H1Exchange::peer() const {
 }
 
 void H1Exchange::PopInto(std::string& out, std::size_t count) {
-  output_.PopInto(out, count);
-  session_.TakeOutput(count);
+  const std::size_t own = std::min(count, output_.size());
+  output_.PopInto(out, own);
+  session_.TakeOutput(own);
+
+  out.append(shared_rest_.substr(0, count - own));
+  shared_rest_.remove_prefix(count - own);
+  if (shared_rest_.empty()) ReleaseSharedBody();
 }
 
 void H1Exchange::AfterWrite() {

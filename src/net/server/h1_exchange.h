@@ -38,12 +38,13 @@ class H1Exchange : public HttpExchange {
   ~H1Exchange() override;
 
   void Respond(HttpResponse response) override;
+  void RespondWithShared(HttpResponse head, const std::shared_ptr<const SharedBody>& body) override;
   void Begin(const HttpResponse& head) override;
   void Write(std::string piece) override;
   void End() override;
   void Abort() override;
   void ReadBody(BodyCallback&& then) override;
-  std::size_t queued_bytes() const override { return output_.size(); }
+  std::size_t queued_bytes() const override { return output_.size() + shared_rest_.size(); }
   bool HasRoom(AnswerSize size) const override;
   void WhenRoom(AnswerSize size, std::function<void()> start) override;
   void Reserve(std::size_t bytes) override;
@@ -58,7 +59,7 @@ class H1Exchange : public HttpExchange {
   bool head_written() const { return begun_ || ended_; }
   void EndWait();  // Runs the callback of WhenDraining.
   bool cancellable() const { return handler_ != nullptr; }
-  std::size_t held_bytes() const { return output_.size() + reserved_; }
+  std::size_t held_bytes() const { return queued_bytes() + reserved_; }
   void PopInto(std::string& out, std::size_t count);
   void AfterWrite();  // from the loop: start what waited, offer room
   void Done();        // the handler's OnDone, unless it never had a handler or was told already
@@ -76,7 +77,9 @@ class H1Exchange : public HttpExchange {
   H1ServerSession& session() const { return session_; }
 
  private:
+  std::string EndWithHead(HttpResponse& response, std::size_t body_bytes);
   void Release();
+  void ReleaseSharedBody();
 
   H1ServerSession& session_;
   const bool http10_;
@@ -85,6 +88,8 @@ class H1Exchange : public HttpExchange {
   std::unique_ptr<HttpHandler> handler_;
   HttpHeaderEdit edit_headers_;
   ByteQueue output_;
+  std::shared_ptr<const SharedBody> shared_body_;  // Follows output_.
+  std::string_view shared_rest_;                   // The part of shared_body_ that has not been taken.
   std::size_t reserved_ = 0;
   std::function<void()> start_;  // of WhenRoom, while it waits
   std::function<void()> end_wait_;

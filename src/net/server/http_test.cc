@@ -5,6 +5,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
+#include <list>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -17,8 +18,8 @@ namespace {
 
 using boost::asio::ip::tcp;
 
-// "/pieces" answers with two pieces, "/wait" when Answer is called, "/flood" for ever as there is room, "/plain" at
-// once without a handler.
+// "/pieces" answers with two pieces, "/wait" when Answer is called, "/flood" for ever as there is room, "/shared" with
+// one body for all clients, "/plain" at once without a handler.
 struct Pieces : HttpService {
   struct Handler : HttpHandler {
     Handler(Pieces& s, HttpExchange& e, std::string t) : service(s), exchange(e), target(std::move(t)) {}
@@ -43,7 +44,9 @@ struct Pieces : HttpService {
   std::unique_ptr<HttpHandler> OpenHttp(HttpRequest& request, HttpExchange& exchange) override {
     if (request.target == "/plain") return nullptr;
     auto handler = std::make_unique<Handler>(*this, exchange, request.target);
-    if (request.target == "/wait") {
+    if (request.target == "/shared") {
+      exchange.RespondWithShared({.content_type = ""}, shared);
+    } else if (request.target == "/wait") {
       waiting = &exchange;
     } else {
       exchange.Begin({.content_type = "text/plain", .headers = {{"X-Body", request.body}}});
@@ -63,6 +66,7 @@ struct Pieces : HttpService {
     plain = std::move(answer);
     static_cast<void>(request);
   }
+  std::shared_ptr<const SharedBody> shared;
   HttpExchange* waiting = nullptr;
   std::function<void(HttpResponse)> plain;
   int done = 0;
@@ -101,6 +105,27 @@ class HttpTest : public testing::Test {
   Pieces pieces_;
   TestServer server_{nullptr, &pieces_};
 };
+
+TEST_F(HttpTest, ClientsThatDoNotReadASharedBodyHoldItOnceAndDelayNoOtherClient) {
+  std::string body;
+  for (int i = 0; body.size() < 24 << 20; ++i) body += std::to_string(i);
+  server_.Run([&] { pieces_.shared = std::make_shared<SharedBody>(body); });
+  const std::string head = "HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n";
+
+  std::list<Client> frozen;
+  for (int i = 0; i < 16; ++i) {
+    frozen.emplace_back(server_.port()).Write("GET /shared HTTP/1.1\r\nHost: h\r\n\r\n");
+    ASSERT_EQ(frozen.back().Read(head.size()), head);
+  }
+  EXPECT_EQ(server_.metrics().output_bytes, body.size());
+
+  Client reader(server_.port());
+  reader.Write("HEAD /shared HTTP/1.1\r\nHost: h\r\n\r\nGET /shared HTTP/1.1\r\nHost: h\r\n\r\n");
+  EXPECT_TRUE(reader.Read(2 * head.size() + body.size()) == head + head + body);
+  EXPECT_TRUE(frozen.front().Read(body.size()) == body);
+  frozen.clear();
+  EXPECT_TRUE(server_.Eventually([this] { return server_.listener().metrics().output_bytes == 0; }));
+}
 
 TEST_F(HttpTest, PiecesGoOutAsChunksAndTheConnectionLivesOn) {
   Client client(server_.port());

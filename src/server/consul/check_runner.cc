@@ -42,6 +42,15 @@ bool IsOnMember(const coord::consul::Store& store, const Check& check) {
   return store.Find<coord::consul::Service>(key) != nullptr;
 }
 
+// Returns false for the checks that ScanChecks would skip, which are nearly all in a datacenter with agents.
+bool ConcernsMembers(const Check& check) {
+  const bool describes_host =
+      check.id == coord::consul::kSerfHealth &&
+      (frontend::consul::AwaitsAgent(check) || !frontend::consul::IgnoredSettingsOf(check).empty());
+  if (describes_host || IsAlias(check.definition)) return true;
+  return !check.run_by_agent && (HasTarget(check.definition) || (check.definition_hidden && NeedsDefinition(check)));
+}
+
 }  // namespace
 
 CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::Options& options,
@@ -51,6 +60,7 @@ CheckRunner::CheckRunner(const Port::Context& context, const frontend::consul::O
       options_(options),
       probes_enabled_(!options_.is_consul_server() && !networks.empty()),
       redact_output_(options.acl.enabled),
+      relevant_(context.host.machine().consul(), ConcernsMembers),
       assigner_(options.node),
       scheduler_(context.reactor, context.executor, networks, connections_max,
                  [this](const std::string& key) { unreported_.insert(key); }),
@@ -137,7 +147,8 @@ void CheckRunner::ScanChecks(const coord::consul::Store& store) {
   blocked_.not_run = blocked_.refused = 0;
   hosts_ = {hosts_.space};
   AliasEvaluator aliases(store, redact_output_);
-  for (const Check& check : store.All<Check>()) {
+  relevant_.Refresh();
+  for (const Check& check : relevant_.checks()) {
     if (check.id == coord::consul::kSerfHealth) NoteHost(check);
     if (IsAlias(check.definition)) {
       if (is_leader_) derived_results_[KeyOf(check)] = aliases.Evaluate(check);

@@ -25,6 +25,7 @@
 #include "frontend/consul/options.h"
 #include "server/consul/checks/check_assigner.h"
 #include "server/consul/checks/probe_scheduler.h"
+#include "server/consul/checks/selected_checks.h"
 #include "server/consul/port.h"
 
 namespace quorate::server::consul {
@@ -51,6 +52,7 @@ class CheckRunner {
   coord::Backend& backend_;
   const frontend::consul::Options& options_;
   const bool probes_enabled_, redact_output_;
+  SelectedChecks relevant_;
   CheckAssigner assigner_;
   ProbeScheduler scheduler_;
   std::set<std::string> unreported_;                    // Keys of checks whose results the catalogue may lack.

@@ -11,17 +11,6 @@ namespace {
 constexpr std::size_t kBoundNameBytesMax = 256, kSelectorBytesMax = 16 << 10;
 constexpr char kTemplatedBindType[] = "templated-policy";
 
-void WriteSelectable(Output& out, const LoginIdentity& identity) {
-  out.Object().Object("value");
-  for (const auto& [name, value] : identity.values) out.Key(name).Text({}, value);
-  out.End().Object("list");
-  for (const auto& [name, list] : identity.lists) out.Key(name).List({}, list);
-}
-
-Result<Filter> ParseSelector(const std::string& selector) {
-  return Filter::Create(selector, LoginIdentity{{{"*", ""}}, {{"*", {""}}}}, WriteSelectable);
-}
-
 enum class LetterCase : std::uint8_t { kKeep, kLower };
 
 // Replaces each "${name}" in `text`. "$${" stands for a literal "${".
@@ -86,7 +75,7 @@ BindVariables VariablesOf(const JwtConfig& config, const LoginIdentity& identity
 
 Status ValidateBindingRule(const BindingRule& rule, const JwtConfig& config) {
   if (rule.selector.size() > kSelectorBytesMax) return Error("invalid Binding Rule: Selector has more than 16 KiB");
-  const Result<Filter> selector = ParseSelector(rule.selector);
+  const Result<Filter> selector = Filter::Create(rule.selector, LoginIdentitySchema());
   Output unlimited;
   if (const Status valid = selector.ok() ? selector->Prepare(unlimited) : selector.status(); !valid.ok())
     return Error("invalid Binding Rule: Selector is invalid: " + valid.message());
@@ -106,8 +95,8 @@ Status ValidateBindingRule(const BindingRule& rule, const JwtConfig& config) {
 bool SelectorMatches(const BindingRule& rule, const LoginIdentity& identity, Output& out) {
   constexpr std::uint64_t kWorkPerSelector = 1 << 10, kWorkPerSelectorByte = 64;
   if (!out.ChargeWork(kWorkPerSelector + kWorkPerSelectorByte * rule.selector.size())) return false;
-  const Result<Filter> selector = ParseSelector(rule.selector);
-  return selector.ok() && selector->Prepare(out).ok() && selector->Matches(identity, WriteSelectable, out);
+  const Result<Filter> selector = Filter::Create(rule.selector, LoginIdentitySchema());
+  return selector.ok() && selector->Prepare(out).ok() && selector->Matches({.identity = &identity}, out);
 }
 
 Status ApplyBindingRule(const BindingRule& rule, const BindVariables& variables, const Store& store,

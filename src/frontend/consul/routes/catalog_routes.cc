@@ -1,6 +1,7 @@
 // Handlers for /v1/catalog and /v1/health.
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "coord/consul/check_tags.h"
@@ -118,64 +119,99 @@ bool IsPeerQuery(const Request& request) {
   return !request["peer"].empty();
 }
 
-Strings TopicsOfList(TopicKind kind, bool reads_nodes) {
-  Strings topics{TopicOf(kind)};
+Strings TopicsOfList(std::string topic, bool reads_nodes) {
+  Strings topics{std::move(topic)};
   if (reads_nodes) topics.push_back(TopicOf(TopicKind::kNodes));
   return topics;
 }
 
-// Every list is built as a list of instances, and an ItemWriter writes the relevant part of each. All lists therefore
-// share one implementation of ?node-meta, ?filter and ?near.
-using ItemWriter = void (*)(Output&, const Instance&);
-void WriteWithChecks(Output& out, const Instance& item) {
-  WriteJson(out, item);
+// Every list is built as a list of instances, and its format writes the relevant part of each. All lists therefore
+// share one implementation of ?filter and ?near.
+struct ListFormat {
+  const FilterSchema& (*schema)();
+  void (*write)(Output&, const Instance&);
+};
+constexpr ListFormat kNodeFormat{NodeSchema, [](Output& out, const Instance& item) { WriteJson(out, *item.node); }};
+constexpr ListFormat kCatalogFormat{CatalogServiceSchema, WriteCatalogService};
+constexpr ListFormat kHealthFormat{InstanceSchema, [](Output& out, const Instance& item) { WriteJson(out, item); }};
+constexpr ListFormat kCheckFormat{
+    CheckSchema, [](Output& out, const Instance& item) { WriteJson(out, *item.checks[0], item.service); }};
+
+FilterItem FilterItemOf(const Instance& item) {
+  return {item.node, item.service, item.checks.empty() ? nullptr : item.checks[0], &item};
 }
 
-// `gather` must return only the instances that the token may see.
-Status RespondWithList(Call& call, const Strings& topics, ItemWriter write_item,
-                       const std::function<std::vector<Instance>()>& gather) {
-  const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), write_item);
-  if (!filter.ok() || call.BlockIfUnchanged(topics)) return filter.status();
-  const Pairs meta = WantedMeta(call.request);
-  std::vector<Instance> items;
-  if (!IsPeerQuery(call.request) && call.rights().CanReadAny(Resource::kNode)) items = gather();
-  std::erase_if(items,
-                [&](const Instance& item) { return item.node == nullptr || !ContainsAll(item.node->meta, meta); });
-  const std::string& near = call.request["near"];
-  SortByDistance(call.store(), near == "_agent" ? call.node() : near, &items);
-  auto render = [items = std::move(items), filter = *filter, write_item](Output& out) {
-    RETURN_IF_ERROR(filter.Prepare(out));
-    out.Array();
-    for (auto item = items.begin(); item != items.end() && !out.full(); ++item) {
-      if (write_item == WriteWithChecks ? filter.Matches(*item, out) : filter.Matches(*item, write_item, out))
-        write_item(out, *item);
-    }
-    return Status();
-  };
-  return call.RenderJson(std::move(render), filter->queue());
+// `gather` must return only the instances that the token may see, and whose node has the metadata of ?node-meta.
+Status RespondWithList(Call& call, const Strings& topics, const ListFormat& format,
+                       const std::function<std::vector<Instance>(VisibilityRecorder&)>& gather) {
+  ASSIGN_OR_RETURN(const Filter filter, Filter::Create(call.request["filter"], format.schema()));
+  const bool lists_instances = &format == &kCatalogFormat || &format == &kHealthFormat;
+  const bool may_see_any =
+      lists_instances ? call.rights().CanSeeAnyInstance() : call.rights().CanReadAny(Resource::kNode);
+  if (IsPeerQuery(call.request) || !may_see_any) return call.BlockIfUnchanged(topics) ? Status() : call.SendJson("[]");
+
+  return call.RespondWithSharedList(topics, filter.queue(), [&](VisibilityRecorder& rights) {
+    std::vector<Instance> items = gather(rights);
+    const std::string& near = call.request["near"];
+    SortByDistance(call.store(), near == "_agent" ? call.node() : near, &items);
+    return [items = std::move(items), filter, write = format.write](Output& out) {
+      RETURN_IF_ERROR(filter.Prepare(out));
+      out.Array();
+      for (auto item = items.begin(); item != items.end() && !out.full(); ++item) {
+        if (filter.Matches(FilterItemOf(*item), out)) write(out, *item);
+      }
+      return Status();
+    };
+  });
 }
 
 Status ListNodes(Call& call) {
-  const ItemWriter write_item = [](Output& out, const Instance& item) { WriteJson(out, *item.node); };
-  return RespondWithList(call, {TopicOf(TopicKind::kNodes)}, write_item, [&call] {
+  return RespondWithList(call, {TopicOf(TopicKind::kNodes)}, kNodeFormat, [&call](VisibilityRecorder& rights) {
     std::vector<Instance> items;
-    for (const Node& node : call.store().All<Node>()) {
-      if (call.rights().CanRead(Resource::kNode, node.name)) items.push_back({&node, nullptr, {}});
+    for (const Node* node : NodesWithMeta(call.store(), WantedMeta(call.request))) {
+      if (rights.CanSeeNode(node->name)) items.push_back({node});
     }
     return items;
   });
 }
 
-Status ListInstances(Call& call, ItemWriter write_item, bool only_passing) {
-  return RespondWithList(call, {TopicOf(TopicKind::kService, call.request.name)}, write_item, [&] {
-    if (!call.rights().CanSeeAnyInstance()) return std::vector<Instance>();
+// Finds the nodes of records that come ordered by node. It finds only nodes that have the metadata of ?node-meta.
+class NodeFinder {
+ public:
+  explicit NodeFinder(const Call& call) : store_(call.store()), meta_(WantedMeta(call.request)) {}
+
+  const Node* Find(const std::string& name) {
+    if (name_ == name) return node_;
+    name_ = name;
+    node_ = store_.Find<Node>(Lower(name));  // An import may write a service before its node.
+    if (node_ != nullptr && !ContainsAll(node_->meta, meta_)) node_ = nullptr;
+    return node_;
+  }
+
+ private:
+  const Store& store_;
+  const Pairs meta_;
+  std::optional<std::string_view> name_;
+  const Node* node_ = nullptr;
+};
+
+Status ListInstances(Call& call, const ListFormat& format, bool only_passing) {
+  const std::string& name = call.request.name;
+  return RespondWithList(call, {TopicOf(TopicKind::kService, name)}, format, [&](VisibilityRecorder& rights) {
     TagMatcher tags;
     for (const std::string& tag : call.request.All("tag")) tags.Require(tag);
+    NodeFinder nodes(call);
+    std::vector<Instance> items;
+    for (const Service& service : call.store().Lookup<Service>(By::kName, Lower(name))) {
+      const Node* node = tags.Matches(service) ? nodes.Find(service.node) : nullptr;
+      if (node == nullptr || !rights.CanSeeService(service.name) || !rights.CanSeeNode(node->name)) continue;
+      const Instance* previous = items.empty() ? nullptr : &items.back();
+      items.push_back(&format == &kHealthFormat ? InstanceOf(call.store(), service, previous)
+                                                : Instance{node, &service});
+    }
+
     CheckMatcher failing([](const Check* check) { return check->status != kPassing; });
-    std::vector<Instance> items = InstancesOf(call.store(), call.request.name);
-    std::erase_if(items, [&](const Instance& item) {
-      return !call.rights().CanSee(item) || !tags.Matches(*item.service) || (only_passing && failing.Matches(item));
-    });
+    if (only_passing) std::erase_if(items, [&failing](const Instance& item) { return failing.Matches(item); });
     return items;
   });
 }
@@ -183,92 +219,144 @@ Status ListInstances(Call& call, ItemWriter write_item, bool only_passing) {
 Status ListHealthOfService(Call& call) {
   const std::string& text = call.request["passing"];
   const Result<bool> passing = text.empty() ? call.request.Has("passing") : ParseBoolValue(text);
-  return passing.ok() ? ListInstances(call, WriteWithChecks, *passing) : BadRequest("Invalid value for ?passing");
+  return passing.ok() ? ListInstances(call, kHealthFormat, *passing) : BadRequest("Invalid value for ?passing");
 }
 
-Status ListChecks(Call& call, const Strings& topics, Store::Range<Check> checks, std::string_view status = "any") {
-  const ItemWriter write_item = [](Output& out, const Instance& item) {
-    WriteJson(out, *item.checks[0], item.service);
-  };
-  return RespondWithList(call, topics, write_item, [&] {
+constexpr std::string_view kAnyStatus = "any";
+using CheckRanges = std::vector<Store::Range<Check>>;
+
+Status ListChecks(Call& call, const Strings& topics, std::string_view status,
+                  const std::function<CheckRanges()>& find_candidates) {
+  return RespondWithList(call, topics, kCheckFormat, [&](VisibilityRecorder& rights) {
+    NodeFinder nodes(call);
     std::vector<Instance> items;
-    for (const Check& check : checks) {
-      if ((status == "any" || status == check.status) && call.rights().CanSee(check))
-        items.push_back({call.store().Find<Node>(Lower(check.node)), LinkedService(call.store(), check), {&check}});
+    for (const Store::Range<Check>& candidates : find_candidates()) {
+      for (const Check& check : candidates) {
+        const Node* node = status == kAnyStatus || status == check.status ? nodes.Find(check.node) : nullptr;
+        if (node == nullptr || !rights.CanSeeNode(check.node)) continue;
+        if (check.service_name.empty() || rights.CanSeeService(check.service_name))
+          items.push_back({node, LinkedService(call.store(), check), {&check}});
+      }
     }
     return items;
   });
 }
 
-template <TopicKind kTopicKind, By kBy>
-Status ListChecksOf(Call& call) {
-  return ListChecks(call, {TopicOf(kTopicKind, call.request.name)},
-                    call.store().Lookup<Check>(kBy, Lower(call.request.name)));
+Status ListChecksOfNode(Call& call) {
+  const std::string& node = call.request.name;
+  return ListChecks(call, {TopicOf(TopicKind::kNodeChecks, node)}, kAnyStatus,
+                    [&] { return CheckRanges{call.store().Lookup<Check>(By::kNode, Lower(node))}; });
+}
+
+// A check keeps the former name of a renamed service, and a change of its node does not touch the topic of that name.
+Status ListChecksOfService(Call& call) {
+  const std::string& name = call.request.name;
+  return ListChecks(call, TopicsOfList(TopicOf(TopicKind::kService, name), call.request.Has("node-meta")), kAnyStatus,
+                    [&] { return CheckRanges{call.store().Lookup<Check>(By::kName, Lower(name))}; });
+}
+
+// Uses the index of the statuses or that of the metadata, whichever has fewer entries.
+CheckRanges CandidatesInState(const Store& store, std::string_view status, const Pairs& meta) {
+  const Store::Range<Check> in_state =
+      status == kAnyStatus ? store.All<Check>() : store.Lookup<Check>(By::kStatus, status);
+  if (meta.empty() || in_state.empty()) return {in_state};
+
+  const std::vector<const Node*> nodes = NodesWithMeta(store, meta);
+  auto check = in_state.bounds.first;
+  std::ranges::advance(check, std::ssize(nodes), in_state.bounds.second);
+  if (check == in_state.bounds.second) return {in_state};
+
+  CheckRanges by_node;
+  by_node.reserve(nodes.size());
+  for (const Node* node : nodes) by_node.push_back(store.Lookup<Check>(By::kNode, KeyOf(*node)));
+  return by_node;
 }
 
 Status ListChecksInState(Call& call) {
-  return ListChecks(call, TopicsOfList(TopicKind::kChecks, call.request.Has("node-meta")), call.store().All<Check>(),
-                    call.request.name);
+  const std::string& status = call.request.name;
+  return ListChecks(call, TopicsOfList(TopicOf(TopicKind::kChecks), call.request.Has("node-meta")), status,
+                    [&] { return CandidatesInState(call.store(), status, WantedMeta(call.request)); });
+}
+
+// Returns the services that the token may see, on the nodes that have the metadata of ?node-meta.
+std::vector<FilterItem> GatherServices(const Call& call, VisibilityRecorder& rights) {
+  NodeFinder nodes(call);
+  std::vector<FilterItem> items;
+  const auto add = [&](const Store::Range<Service>& services) {
+    for (const Service& service : services) {
+      const Node* node = nodes.Find(service.node);
+      if (node != nullptr && rights.CanSeeService(service.name)) items.push_back({node, &service});
+    }
+  };
+  const Pairs meta = WantedMeta(call.request);
+  if (meta.empty()) {
+    add(call.store().All<Service>());
+    return items;
+  }
+  for (const Node* node : NodesWithMeta(call.store(), meta)) add(call.store().Lookup<Service>(By::kNode, KeyOf(*node)));
+  return items;
+}
+
+Status WriteServiceNames(Output& out, const std::vector<FilterItem>& items, const Filter& filter) {
+  constexpr std::uint64_t kWorkPerService = 32, kWorkPerTagByte = 4;
+  RETURN_IF_ERROR(filter.Prepare(out));
+  std::map<std::string_view, std::set<std::string_view>> tags_by_name;
+  for (const FilterItem& item : items) {
+    const Service& service = *item.service;
+    if (!out.ChargeWork(kWorkPerService + service.name.size() + kWorkPerTagByte * service.tags.bytes())) return {};
+    if (!filter.Matches(item, out)) continue;
+    std::set<std::string_view>& tags = tags_by_name[service.name];
+    for (const std::string_view tag : service.tags) tags.insert(tag);
+  }
+  out.Object();
+  for (const auto& [name, tags] : tags_by_name) out.Key(name).List({}, Strings(tags.begin(), tags.end()));
+  return {};
 }
 
 Status ListServiceNames(Call& call) {
-  const Result<Filter> filter = Filter::Create(call.request["filter"], SchemaSample(), WriteCatalogService);
+  ASSIGN_OR_RETURN(const Filter filter, Filter::Create(call.request["filter"], CatalogServiceSchema()));
   // A filter can select by any field of an instance's node.
   const bool reads_nodes = call.request.Has("node-meta") || !call.request["filter"].empty();
-  if (!filter.ok() || call.BlockIfUnchanged(TopicsOfList(TopicKind::kServices, reads_nodes))) return filter.status();
-  if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService)) return call.SendJson("{}");
-  const Pairs meta = WantedMeta(call.request);
-  std::vector<std::pair<const Node*, const Service*>> items;
-  for (const Service& service : call.store().All<Service>()) {
-    if (!call.rights().CanRead(Resource::kService, service.name)) continue;
-    const Node* node = call.store().Find<Node>(Lower(service.node));
-    if (node != nullptr && ContainsAll(node->meta, meta)) items.emplace_back(node, &service);
-  }
-  auto render = [items = std::move(items), filter = *filter](Output& out) {
-    constexpr std::uint64_t kWorkPerTagByte = 4;
-    RETURN_IF_ERROR(filter.Prepare(out));
-    std::map<std::string_view, std::set<std::string_view>> tags_by_name;
-    for (const auto& [node, service] : items) {
-      if (!out.ChargeWork(service->name.size() + kWorkPerTagByte * service->tags.bytes())) return Status();
-      if (!filter.Matches(Instance{node, service}, WriteCatalogService, out)) continue;
-      std::set<std::string_view>& tags = tags_by_name[service->name];
-      for (const std::string_view tag : service->tags) tags.insert(tag);
-    }
-    out.Object();
-    for (const auto& [name, tags] : tags_by_name) out.Key(name).List({}, Strings(tags.begin(), tags.end()));
-    return Status();
-  };
-  return call.RenderJson(std::move(render), filter->queue());
+  const Strings topics = TopicsOfList(TopicOf(TopicKind::kServices), reads_nodes);
+  if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService))
+    return call.BlockIfUnchanged(topics) ? Status() : call.SendJson("{}");
+  return call.RespondWithSharedList(topics, filter.queue(), [&](VisibilityRecorder& rights) {
+    return
+        [items = GatherServices(call, rights), filter](Output& out) { return WriteServiceNames(out, items, filter); };
+  });
 }
 
 Status GetNodeWithServices(Call& call, bool as_list) {
-  const auto write_item = [](Output& out, const Service& service) { WriteJson(out, service); };
-  const Result<Filter> filter = Filter::Create(call.request["filter"], *SchemaSample().service, write_item);
+  ASSIGN_OR_RETURN(const Filter filter, Filter::Create(call.request["filter"], ServiceSchema()));
   const std::string name = Lower(call.request.name);
   const Node* node = call.store().Find<Node>(name);
   if (node == nullptr) node = call.store().Lookup<Node>(By::kName, name).first();
   Strings topics{TopicOf(TopicKind::kNode, node == nullptr ? name : node->name)};
   if (IsUuid(name)) topics.push_back(TopicOf(TopicKind::kNodes));
-  if (!filter.ok() || call.BlockIfUnchanged(topics)) return filter.status();
-  if (node == nullptr || IsPeerQuery(call.request) || !call.rights().CanRead(Resource::kNode, node->name))
-    return call.SendJson(as_list ? R"({"Node":null,"Services":null})" : "null");
-  const auto node_services = call.store().Lookup<Service>(By::kNode, KeyOf(*node));
-  const bool as_null = as_list && node_services.empty() && call.request["filter"].empty();
-  std::vector<const Service*> services;
-  for (const Service& service : node_services) {
-    if (call.rights().CanRead(Resource::kService, service.name)) services.push_back(&service);
+  if (node == nullptr || IsPeerQuery(call.request) || !call.rights().CanRead(Resource::kNode, node->name)) {
+    const char* nothing = as_list ? R"({"Node":null,"Services":null})" : "null";
+    return call.BlockIfUnchanged(topics) ? Status() : call.SendJson(nothing);
   }
-  auto render = [node, services = std::move(services), filter = *filter, write_item, as_list, as_null](Output& out) {
-    RETURN_IF_ERROR(filter.Prepare(out));
-    WriteJson(out.Object().Key("Node"), *node);
-    as_null ? out.Raw("Services", "null") : as_list ? out.Array("Services") : out.Object("Services");
-    for (const Service* service : services) {
-      if (!out.full() && filter.Matches(*service, write_item, out))
-        WriteJson(as_list ? out : out.Key(service->id), *service);
+
+  return call.RespondWithSharedList(topics, filter.queue(), [&](VisibilityRecorder& rights) {
+    rights.CanSeeNode(node->name);  // A caller may get an earlier answer, from before the node was renamed.
+    const auto node_services = call.store().Lookup<Service>(By::kNode, KeyOf(*node));
+    const bool as_null = as_list && node_services.empty() && call.request["filter"].empty();
+    std::vector<const Service*> services;
+    for (const Service& service : node_services) {
+      if (rights.CanSeeService(service.name)) services.push_back(&service);
     }
-    return Status();
-  };
-  return call.RenderJson(std::move(render), filter->queue());
+    return [node, services = std::move(services), filter, as_list, as_null](Output& out) {
+      RETURN_IF_ERROR(filter.Prepare(out));
+      WriteJson(out.Object().Key("Node"), *node);
+      as_null ? out.Raw("Services", "null") : as_list ? out.Array("Services") : out.Object("Services");
+      for (const Service* service : services) {
+        if (!out.full() && filter.Matches({.service = service}, out))
+          WriteJson(as_list ? out : out.Key(service->id), *service);
+      }
+      return Status();
+    };
+  });
 }
 
 Status ListDatacenters(Call& call) {
@@ -292,14 +380,14 @@ Routes CatalogRoutes() {
       {"GET", "/v1/catalog/datacenters", ListDatacenters, Route::kLocal | Route::kNoToken},
       {"GET", "/v1/catalog/nodes", ListNodes, kList},
       {"GET", "/v1/catalog/services", ListServiceNames, kList},
-      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, WriteCatalogService, false); }, kList,
+      {"GET", "/v1/catalog/service/", [](Call& call) { return ListInstances(call, kCatalogFormat, false); }, kList,
        kService},
       {"GET", "/v1/catalog/node/", [](Call& call) { return GetNodeWithServices(call, false); }, kList, kNode},
       {"GET", "/v1/catalog/node-services/", [](Call& call) { return GetNodeWithServices(call, true); }, kList, kNode},
       {"GET", "/v1/catalog/connect/", ListNoProxies, kList, kService},
       {"GET", "/v1/health/service/", ListHealthOfService, kList, kService},
-      {"GET", "/v1/health/node/", ListChecksOf<TopicKind::kNodeChecks, By::kNode>, kList, kNode},
-      {"GET", "/v1/health/checks/", ListChecksOf<TopicKind::kService, By::kName>, kList, kService},
+      {"GET", "/v1/health/node/", ListChecksOfNode, kList, kNode},
+      {"GET", "/v1/health/checks/", ListChecksOfService, kList, kService},
       {"GET", "/v1/health/state/", ListChecksInState, kList, "Missing check state"},
       {"GET", "/v1/health/connect/", ListNoProxies, kList, kService},
       {"GET", "/v1/health/ingress/", ListNoProxies, kList, kService},

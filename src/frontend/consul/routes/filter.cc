@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <optional>
 #include <span>
+#include <variant>
 #include <vector>
 
-#include "frontend/consul/format.h"
-#include "frontend/consul/input.h"
 #include "frontend/consul/lexer.h"
 #include "frontend/consul/pattern.h"
 #include "frontend/consul/text_util.h"
+#include "frontend/json/scanner.h"
 
 namespace quorate::frontend::consul {
 
@@ -18,14 +18,8 @@ struct Expression {
   Operator op = Operator::kAll;
   bool negated = false;
   std::vector<Expression> parts = {};  // The operands of kAll and kAny.
-  Strings selector = {};
-  // An item may lack a step of the selector:
-  // - Before step `items_from`, it lacks a list that the selector passes through. No item matches.
-  // - Before step `fields_from`, it lacks a map key. Like an omitted list or map, that is empty but equals no value.
-  // - Otherwise it omits a field, which counts as `omitted_json`: the empty string, zero or false.
-  std::size_t items_from = 0;
-  std::size_t fields_from = 0;
-  std::string omitted_json = {};
+  const FilterField* field = nullptr;
+  std::string key = {};  // The map key that the selector names, if any.
   std::string value = {};
   std::optional<Pattern> pattern = {};
 };
@@ -44,22 +38,6 @@ std::string JoinWithDots(std::span<const std::string> selector) {
   return text;
 }
 
-bool Compare(const Expression& expr, Value operand) {
-  const bool is_string = operand.kind() == json::Kind::kString;
-  switch (expr.op) {
-    case Operator::kEqual:
-      return is_string ? operand.Text() == expr.value : operand.raw() == expr.value;
-    case Operator::kEmpty:
-      return !operand || operand.raw().size() == 2;
-    case Operator::kMatch:
-      return expr.pattern->Matches(operand.Text());
-    default:
-      if (is_string) return FindSubstring(operand.Text(), expr.value) != std::string::npos;
-      return operand.kind() == json::Kind::kArray ? std::ranges::count(operand.List(), expr.value) != 0
-                                                  : operand.Member(expr.value).has_value();
-  }
-}
-
 // Returns an error message if the pattern is invalid, or else an empty string.
 std::string CompilePattern(Expression* expr) {
   const std::string error = expr->pattern.emplace(expr->value).error();
@@ -76,7 +54,7 @@ Status CompileDeferredPatterns(Expression* expr, Output& out) {
 
 class FilterParser {
  public:
-  FilterParser(Lexer& in, Value schema_sample) : in_(in), schema_sample_(schema_sample) {}
+  FilterParser(Lexer& in, const FilterSchema& schema) : in_(in), schema_(schema) {}
 
   Expression ParseOr(int depth) {
     Expression any{Operator::kAny};
@@ -116,7 +94,8 @@ class FilterParser {
   }
 
   Expression ParseComparison() {
-    Expression expr{.op = Operator::kIn, .selector = ParseTerm()};
+    Expression expr{Operator::kIn};
+    Strings selector = ParseTerm();
     const bool has_is = in_.ConsumeWord("is");
     const bool not_equal = !has_is && in_.Consume("!=");
     expr.negated = not_equal || in_.ConsumeWord("not");
@@ -124,7 +103,7 @@ class FilterParser {
       expr.op = Operator::kEmpty;
       in_.Expect("empty");
     } else if (!not_equal && in_.ConsumeWord("in")) {
-      expr.value = JoinWithDots(std::exchange(expr.selector, ParseTerm()));
+      expr.value = JoinWithDots(std::exchange(selector, ParseTerm()));
     } else {
       if (not_equal || (!expr.negated && in_.Consume("=="))) {
         expr.op = Operator::kEqual;
@@ -135,98 +114,131 @@ class FilterParser {
       }
       expr.value = JoinWithDots(ParseTerm());
     }
-    Validate(&expr);
+    Validate(selector, &expr);
     return expr;
   }
 
-  void Validate(Expression* expr) {
-    Value current = schema_sample_;
-    for (std::size_t depth = 0; depth < expr->selector.size(); ++depth) {
-      if (current.kind() == json::Kind::kArray) {
-        current = current.Items().front();
-        expr->items_from = expr->fields_from = depth;
-      }
-      std::optional<Value> inner = current.Member(expr->selector[depth]);
-      if (!inner || expr->selector[depth] == "*") {
-        inner = current.Member("*");
-        expr->fields_from = depth + 1;
-      }
-      if (!inner)
-        return in_.Fail("Selector " + json::Quoted(JoinWithDots(std::span(expr->selector).first(depth + 1))) +
-                        " is not valid");
-      current = *inner;
+  // Sets the field and the key of `expr`. The field stays null if the selector names an object rather than a field.
+  void Resolve(const Strings& selector, Expression* expr) {
+    const auto step_matches = [](const std::string& step, const std::string& wanted) {
+      return step == "*" || step == wanted;
+    };
+    std::size_t valid_steps = 0;
+    for (const FilterField& field : schema_) {
+      const auto steps =
+          static_cast<std::size_t>(std::ranges::mismatch(field.path, selector, step_matches).in1 - field.path.begin());
+      valid_steps = std::max(valid_steps, steps);
+      if (steps != selector.size() || steps != field.path.size()) continue;
+      expr->field = &field;
+      if (const auto any_key = std::ranges::find(field.path, "*"); any_key != field.path.end())
+        expr->key = selector[any_key - field.path.begin()];
+      return;
     }
-    const std::string error_suffix = " for selector " + json::Quoted(JoinWithDots(expr->selector));
-    const bool is_string = current.kind() == json::Kind::kString, is_collection = current.kind() >= json::Kind::kArray;
-    if (!is_string && (expr->op == Operator::kMatch || is_collection == (expr->op == Operator::kEqual))) {
+    if (valid_steps < selector.size())
+      in_.Fail("Selector " + json::Quoted(JoinWithDots(std::span(selector).first(valid_steps + 1))) + " is not valid");
+  }
+
+  void Validate(const Strings& selector, Expression* expr) {
+    Resolve(selector, expr);
+    const std::string error_suffix = " for selector " + json::Quoted(JoinWithDots(selector));
+    if (expr->field == nullptr || !Supports(expr->field->type, expr->op)) {
       constexpr const char* kNames[] = {"Equal", "In", "Is Empty", "Matches"};
       return in_.Fail("Invalid match operator " + json::Quoted(kNames[static_cast<std::size_t>(expr->op)]) +
                       error_suffix);
     }
-    if (!is_string && !is_collection && !Coerce(current.kind(), &expr->value))
+    if (!Coerce(expr->field->type, &expr->value))
       return in_.Fail("Failed to coerce value " + json::Quoted(expr->value) + error_suffix);
-    if (!is_collection) expr->omitted_json = current.raw();
     if (expr->op != Operator::kMatch) return;
     pattern_bytes_ += expr->value.size() + 1;
     if (pattern_bytes_ > kEagerPatternBytesMax) return;
     if (std::string error = CompilePattern(expr); !error.empty()) in_.Fail(std::move(error));
   }
 
-  static bool Coerce(json::Kind kind, std::string* value) {
-    if (kind == json::Kind::kNumber) return ParseUnsigned(value->substr(value->starts_with('-') ? 1 : 0)).ok();
+  static bool Supports(FilterField::Type type, Operator op) {
+    if (type == FilterField::Type::kText) return true;
+    if (type == FilterField::Type::kCollection) return op == Operator::kIn || op == Operator::kEmpty;
+    return op == Operator::kEqual;
+  }
+
+  static bool Coerce(FilterField::Type type, std::string* value) {
+    if (type == FilterField::Type::kNumber) return ParseUnsigned(value->substr(value->starts_with('-') ? 1 : 0)).ok();
+    if (type != FilterField::Type::kBool) return true;
     const Result<bool> parsed = ParseBoolValue(*value);
     if (parsed.ok()) *value = *parsed ? "true" : "false";
     return parsed.ok();
   }
 
   Lexer& in_;
-  Value schema_sample_;
+  const FilterSchema& schema_;
   int operands_ = 0;
   std::size_t pattern_bytes_ = 0;
 };
 
-// If the selector passes through an array, the comparison holds if it holds for any item.
-bool EvaluateAtPath(const Expression& expr, Value current, std::size_t depth, Output& out) {
-  if (depth == expr.selector.size()) {
-    if (expr.op == Operator::kMatch && !out.ChargeWork(expr.pattern->CostOf(current.raw()))) return false;
-    return Compare(expr, current) != expr.negated;
+bool CompareText(const Expression& expr, std::string_view text, Output& out) {
+  switch (expr.op) {
+    case Operator::kEmpty:
+      return text.empty();
+    case Operator::kMatch:
+      return out.ChargeWork(expr.pattern->CostOf(text)) && expr.pattern->Matches(text);
+    case Operator::kIn:
+      return out.ChargeWork(text.size()) && FindSubstring(text, expr.value) != std::string::npos;
+    default:
+      return text == expr.value;
   }
-  if (current.kind() == json::Kind::kArray)
-    return std::ranges::any_of(current.Items(), [&](Value item) { return EvaluateAtPath(expr, item, depth, out); });
-  if (const std::optional<Value> inner = current.Member(expr.selector[depth]))
-    return EvaluateAtPath(expr, *inner, depth + 1, out);
-  if (depth < expr.items_from) return false;
-  if (depth >= expr.fields_from && !expr.omitted_json.empty())
-    return EvaluateAtPath(expr, Input(expr.omitted_json).root(), expr.selector.size(), out);
-  return (expr.op == Operator::kEmpty) != expr.negated;
 }
 
-bool EvaluateForAnyCheck(const Expression& expr, const Instance& instance, Output& out) {
-  return instance.AnyCheck([&](const Check* check) {
-    Output writer;
-    WriteJson(writer, *check, instance.service);
-    const std::string json = writer.Take();
-    return !out.ChargeWork(json.size()) || EvaluateAtPath(expr, Input(json).root(), 1, out);
-  });
+bool CompareField(const Expression& expr, const FilterItem& item, Output& out) {
+  constexpr std::uint64_t kWorkPerComparison = 16;
+  if (!out.ChargeWork(kWorkPerComparison + expr.key.size() + expr.value.size())) return false;
+
+  const FilterField::Content content = expr.field->read(item, {expr.key, expr.value});
+  bool holds = expr.op == Operator::kEmpty;  // A key that a map lacks is empty, but equals no value.
+  if (const auto* text = std::get_if<std::string_view>(&content)) {
+    holds = CompareText(expr, *text, out);
+  } else if (const auto* number = std::get_if<std::int64_t>(&content)) {
+    holds = std::to_string(*number) == expr.value;
+  } else if (const auto* flag = std::get_if<bool>(&content)) {
+    holds = *flag == (expr.value == "true");
+  } else if (const auto* collection = std::get_if<FilterField::Collection>(&content)) {
+    out.ChargeWork(collection->work);
+    holds = expr.op == Operator::kEmpty ? collection->empty : collection->contains_value;
+  }
+  return holds != expr.negated;
 }
 
-bool EvaluateExpression(const Expression& expr, Value item, const Instance* with_checks, Output& out) {
-  if (expr.op < Operator::kAll) {
-    if (!out.ChargeWork(item.raw().size())) return false;
-    const bool selects_check = with_checks != nullptr && expr.selector.size() > 1 && expr.selector[0] == "Checks";
-    return selects_check ? EvaluateForAnyCheck(expr, *with_checks, out) : EvaluateAtPath(expr, item, 0, out);
+// If the selector passes through a list, the comparison holds if it holds for any element.
+bool EvaluateComparison(const Expression& expr, FilterItem item, Output& out) {
+  switch (expr.field->each) {
+    case FilterField::Each::kCheck:
+      return item.instance->AnyCheck([&](const Check* check) {
+        item.check = check;
+        return CompareField(expr, item, out) || out.full();
+      });
+    case FilterField::Each::kPort:
+      return std::ranges::any_of(item.service->ports, [&](const NamedPort& port) {
+        item.port = &port;
+        return CompareField(expr, item, out) || out.full();
+      });
+    case FilterField::Each::kUpstream:
+      return false;
+    default:
+      return CompareField(expr, item, out);
   }
-  const auto evaluate = [&](const Expression& part) { return EvaluateExpression(part, item, with_checks, out); };
+}
+
+bool EvaluateExpression(const Expression& expr, const FilterItem& item, Output& out) {
+  if (expr.op < Operator::kAll) return EvaluateComparison(expr, item, out);
+  const auto evaluate = [&](const Expression& part) { return EvaluateExpression(part, item, out); };
   return (expr.op == Operator::kAll ? std::ranges::all_of(expr.parts, evaluate)
                                     : std::ranges::any_of(expr.parts, evaluate)) != expr.negated;
 }
 
 }  // namespace
 
-Result<Filter> Filter::Parse(std::string_view text, std::string_view schema_sample) {
+Result<Filter> Filter::Create(std::string_view text, const FilterSchema& schema) {
+  if (text.empty()) return Filter();
   Lexer in(text);
-  Input sample_json(schema_sample);
-  FilterParser parser(in, sample_json.root());
+  FilterParser parser(in, schema);
   Filter filter;
   filter.root_ = std::make_shared<Expression>(parser.ParseOr(0));
   if (!in.AtEnd()) in.FailExpected("and, or, or the end");
@@ -240,21 +252,8 @@ Status Filter::Prepare(Output& out) const {
   return patterns_ == Patterns::kDeferred ? CompileDeferredPatterns(root_.get(), out) : Status();
 }
 
-bool Filter::Matches(const Instance& instance, Output& out) const {
-  if (root_ == nullptr) return true;
-  if (out.full()) return false;
-  // One check is enough for comparisons with the list as a whole, such as "Checks is empty".
-  Instance sample{instance.node, instance.service};
-  instance.AnyCheck([&sample](const Check* check) {
-    sample.checks.push_back(check);
-    return true;
-  });
-  return Evaluate(ToJson(sample, [](Output& writer, const Instance& item) { WriteJson(writer, item); }), &instance,
-                  out);
-}
-
-bool Filter::Evaluate(std::string_view json, const Instance* with_checks, Output& out) const {
-  return EvaluateExpression(*root_, Input(json).root(), with_checks, out);
+bool Filter::Matches(const FilterItem& item, Output& out) const {
+  return root_ == nullptr || (!out.full() && EvaluateExpression(*root_, item, out));
 }
 
 }  // namespace quorate::frontend::consul

@@ -3,22 +3,23 @@
 #include <gtest/gtest.h>
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <utility>
 
 #include "frontend/consul/format.h"
+#include "frontend/consul/input.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
 // Returns "true", "false", or the error without its prefix.
 std::string FilterVerdict(const std::string& text) {
-  const auto write = [](Output& out, const Service& item) { WriteJson(out, item); };
-  const Result<Filter> filter = Filter::Create(text, *SchemaSample().service, write);
+  const Result<Filter> filter = Filter::Create(text, ServiceSchema());
   if (!filter.ok()) return filter.status().message().substr(filter.status().message().find(": ") + 2);
   const Service service{.name = "web", .tags = {"v1"}, .port = 80, .meta = {{"env", "prod"}}, .tag_override = true};
   Output out;
-  return filter->Matches(service, write, out) ? "true" : "false";
+  return filter->Matches({.service = &service}, out) ? "true" : "false";
 }
 
 TEST(ConsulFilterTest, ComparisonsHoldAndTheirNegationsDoNot) {
@@ -59,6 +60,7 @@ TEST(ConsulFilterTest, ComparisonThatDoesNotFitTheTypeOfItsFieldIsRefused) {
   EXPECT_EQ(FilterVerdict("Weights.Other.X == 1"), R"(Selector "Weights.Other" is not valid)");
   EXPECT_EQ(FilterVerdict("Tags == a"), R"(Invalid match operator "Equal" for selector "Tags")");
   EXPECT_EQ(FilterVerdict("Tags matches a"), R"(Invalid match operator "Matches" for selector "Tags")");
+  EXPECT_EQ(FilterVerdict("Weights == 1"), R"(Invalid match operator "Equal" for selector "Weights")");
   EXPECT_EQ(FilterVerdict("8 in Port"), R"(Invalid match operator "In" for selector "Port")");
   EXPECT_EQ(FilterVerdict("Port is empty"), R"(Invalid match operator "Is Empty" for selector "Port")");
   EXPECT_EQ(FilterVerdict("Port == a"), R"(Failed to coerce value "a" for selector "Port")");
@@ -102,13 +104,12 @@ TEST(ConsulFilterTest, ExpressionHasAtMost256ComparisonsAnd32Levels) {
 
 class ConsulInstanceFilterTest : public testing::Test {
  protected:
-  static void Write(Output& out, const Instance& item) { WriteJson(out, item); }
-  static Result<Filter> Parse(const std::string& text) { return Filter::Create(text, SchemaSample(), Write); }
+  static Result<Filter> Parse(const std::string& text) { return Filter::Create(text, InstanceSchema()); }
   bool Exceeds(std::size_t budget, const std::string& text) const {
     const Result<Filter> filter = Parse(text);
     Output out(budget);
     EXPECT_TRUE(filter->Prepare(out).ok());
-    filter->Matches(instance, out);
+    filter->Matches(item, out);
     return out.full();
   }
 
@@ -116,6 +117,7 @@ class ConsulInstanceFilterTest : public testing::Test {
   const Service service{};
   const Check small{.id = "small"}, large{.id = "large", .output = std::string(10'000, 'o')};
   const Instance instance{&node, &service, {&small, &large}};
+  const FilterItem item{.node = &node, .service = &service, .instance = &instance};
 };
 
 TEST_F(ConsulInstanceFilterTest, ComparisonThroughAListHoldsIfItHoldsForAnyItem) {
@@ -126,8 +128,7 @@ TEST_F(ConsulInstanceFilterTest, ComparisonThroughAListHoldsIfItHoldsForAnyItem)
                                        {"Checks is empty", false},
                                        {"Node.Meta is empty", true}}) {
     Output out;
-    EXPECT_EQ(Parse(text)->Matches(instance, out), expected) << text;
-    EXPECT_EQ(Parse(text)->Matches(instance, Write, out), expected) << text;
+    EXPECT_EQ(Parse(text)->Matches(item, out), expected) << text;
   }
 }
 
@@ -146,18 +147,64 @@ TEST_F(ConsulInstanceFilterTest, LongPatternsAreCompiledByPrepareInsteadOfWhileP
   EXPECT_TRUE(limited.full());
   EXPECT_FALSE(invalid->Prepare(out).ok());
   ASSERT_TRUE(valid->Prepare(out).ok());
-  EXPECT_TRUE(valid->Matches(instance, out));
+  EXPECT_TRUE(valid->Matches(item, out));
 }
 
-TEST_F(ConsulInstanceFilterTest, WorkIsChargedForTheJsonAndThePatternsThatAreUsed) {
-  EXPECT_TRUE(Exceeds(100, "Node.Node == a"));
-  EXPECT_FALSE(Exceeds(5'000, "Node.Node == a"));
-  EXPECT_FALSE(Exceeds(5'000, "Checks.CheckID == small"));
-  EXPECT_TRUE(Exceeds(5'000, "Checks.CheckID == large"));
+TEST_F(ConsulInstanceFilterTest, WorkIsChargedOnlyForTheFieldsAndThePatternsThatAreUsed) {
+  EXPECT_TRUE(Exceeds(10, "Node.Node == a"));
+  EXPECT_FALSE(Exceeds(100, "Checks.CheckID == large"));
+  EXPECT_TRUE(Exceeds(5'000, "x in Checks.Output"));
   EXPECT_TRUE(Exceeds(5'000, "Node.Node matches `a{500}`"));
   const std::string comparison = "Node.Node matches " + std::string(200, 'a');
   EXPECT_TRUE(Exceeds(1'000'000, comparison + " or " + comparison));
   EXPECT_FALSE(Exceeds(2'000'000, comparison + " or " + comparison));  // The first pattern is already compiled.
+}
+
+// Calls `visit` with the selector of each text, number and flag in `json`, except for those in lists of texts.
+void VisitScalars(Value json, const std::string& selector,
+                  const std::function<void(const std::string&, Value)>& visit) {
+  if (json.kind() == json::Kind::kArray) {
+    for (const Value& element : json.Items()) {
+      if (element.kind() == json::Kind::kObject) VisitScalars(element, selector, visit);
+    }
+  } else if (json.kind() == json::Kind::kObject) {
+    for (const auto& [name, member] : json.Members())
+      VisitScalars(member, (selector.empty() ? "" : selector + ".") + std::string(name), visit);
+  } else {
+    visit(selector, json);
+  }
+}
+
+TEST(ConsulFilterTest, EachFieldOfEachFormatSelectsWhatTheResponseShows) {
+  const Node node{"n-name", "n-id", "n-address", "n-dc", {{"wan", "n-wan"}}, {{"rack", "n-rack"}}, 1, 2};
+  const Service service{"n-name",           "s-id", "s-name", {"s-tag"}, "s-address", 3, {{"lan", "s-lan", 4}},
+                        {{"env", "s-env"}}, 5,      6,        true,      7,           8, {{"s-port", 3, true}}};
+  const Check check{"n-name",  "c-id",   "c-name", "c-status", "c-notes", "c-output", "s-id", "s-name",
+                    {"s-tag"}, "c-type", {},       false,      false,     9,          10};
+  const Instance instance{&node, &service, {&check}};
+  const std::pair<const FilterSchema*, std::function<void(Output&)>> formats[] = {
+      {&NodeSchema(), [&](Output& out) { WriteJson(out, node); }},
+      {&ServiceSchema(), [&](Output& out) { WriteJson(out, service); }},
+      {&ServiceSchema(), [&](Output& out) { WriteAgentJson(out, service); }},
+      {&CheckSchema(), [&](Output& out) { WriteJson(out, check, &service); }},
+      {&CatalogServiceSchema(), [&](Output& out) { WriteCatalogService(out, instance); }},
+      {&InstanceSchema(), [&](Output& out) { WriteJson(out, instance); }}};
+
+  for (const auto& [schema, write] : formats) {
+    Output written;
+    write(written);
+    const std::string json = written.Take();
+    Input input(json);
+    int fields = 0;
+    VisitScalars(input.root(), "", [&](const std::string& selector, Value value) {
+      const Result<Filter> filter = Filter::Create(selector + " == " + std::string(value.raw()), *schema);
+      ASSERT_TRUE(filter.ok()) << filter.status().message();
+      Output out;
+      EXPECT_TRUE(filter->Matches({&node, &service, &check, &instance}, out)) << selector;
+      ++fields;
+    });
+    EXPECT_GE(fields, 8) << json;
+  }
 }
 
 }  // namespace

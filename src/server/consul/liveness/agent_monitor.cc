@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/log.h"
-#include "coord/consul/indexes.h"
 #include "frontend/consul/agent_identity.h"
 
 namespace quorate::server::consul {
@@ -17,10 +16,14 @@ constexpr std::uint64_t kAgentMonitorTickNs = 250 * kMillisecond;
 constexpr std::uint64_t kHeartbeatBatchNs = 50 * kMillisecond, kEmptyBatchIntervalNs = 2 * kSecond;
 constexpr std::size_t kFailuresPerWriteMax = 512;
 
+bool IsOfLiveAgent(const Check& check) {
+  return frontend::consul::AgentTimeoutNs(check) != 0 && check.status != coord::consul::kCritical;
+}
+
 }  // namespace
 
 AgentMonitor::AgentMonitor(frontend::consul::ApiContext context, Sender sender)
-    : group_(std::move(context)), sender_(std::move(sender)) {
+    : group_(std::move(context)), sender_(std::move(sender)), live_checks_(group_.feed, IsOfLiveAgent) {
   group_.After(kAgentMonitorTickNs, [this] { Tick(); });
 }
 
@@ -82,13 +85,10 @@ void AgentMonitor::Tick() {
 }
 
 void AgentMonitor::FindLiveAgents() {
-  const coord::consul::Store& store = group_.store();
-  const coord::consul::Index index = IndexOf(store, TopicOf(coord::consul::TopicKind::kChecks));
-  if (std::exchange(scanned_index_, index) == index) return;
+  if (!live_checks_.Refresh()) return;
   std::map<std::string, LiveAgent> previous = std::exchange(agents_, {});
-  for (const Check& check : store.All<Check>()) {
+  for (const Check& check : live_checks_.checks()) {
     const std::uint64_t timeout_ns = frontend::consul::AgentTimeoutNs(check);
-    if (timeout_ns == 0 || check.status == coord::consul::kCritical) continue;
     const std::string key = coord::consul::Lower(check.node);
     const LiveAgent& before = previous[key];
     agents_[key] = {check.modify_index, timeout_ns, before.check_index == check.modify_index ? before.silent_ns : 0};

@@ -24,6 +24,7 @@
 
 #include "base/lifetime_guard.h"
 #include "frontend/consul/group_client.h"
+#include "server/consul/checks/selected_checks.h"
 
 namespace quorate::server::consul {
 
@@ -56,7 +57,7 @@ class AgentMonitor {
   frontend::consul::GroupClient group_;
   const Sender sender_;
   std::map<std::string, LiveAgent> agents_;  // By node key.
-  coord::consul::Index scanned_index_ = 0;
+  SelectedChecks live_checks_;
   std::uint64_t term_ = 0;  // In which the silence was counted.
   bool failing_ = false;    // A read barrier or a write is in flight.
 
