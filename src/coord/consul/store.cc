@@ -4,6 +4,8 @@
 #include <set>
 
 #include "base/bug.h"
+#include "base/hash/stable_hash.h"
+#include "base/ip/ip_bytes.h"
 #include "base/prefix.h"
 #include "coord/consul/check_tags.h"
 #include "coord/rows.h"
@@ -13,6 +15,7 @@ namespace quorate::coord::consul {
 namespace {
 
 constexpr std::size_t kJournalCapacityMax = 4;  // The number of entries that stay allocated for the next command.
+constexpr std::size_t kIndexedPairsMax = 64;    // Each index entry repeats the name of the node.
 
 struct SecondaryKey {
   By by;
@@ -20,6 +23,12 @@ struct SecondaryKey {
   std::string rank = {};  // Sorts the records of one owner, ahead of their primary keys.
 };
 using SecondaryKeys = std::vector<SecondaryKey>;
+
+SecondaryKeys WithAddressKey(SecondaryKeys secondary_keys, std::string_view address) {
+  if (std::optional<std::string> bytes = ParseIpBytes(address))
+    secondary_keys.push_back({By::kAddress, *std::move(bytes)});
+  return secondary_keys;
+}
 
 SecondaryKeys SecondaryKeysOf(const Entry& entry) {
   if (entry.session.empty()) return {};
@@ -34,16 +43,23 @@ SecondaryKeys SecondaryKeysOf(const Session& session) {
   return secondary_keys;
 }
 SecondaryKeys SecondaryKeysOf(const Node& node) {
-  if (node.id.empty()) return {};
-  return {{By::kName, Lower(node.id)}};
+  SecondaryKeys secondary_keys = WithAddressKey({}, node.address);
+  if (!node.id.empty()) secondary_keys.push_back({By::kName, Lower(node.id)});
+  if (node.meta.size() > kIndexedPairsMax) {
+    secondary_keys.push_back({By::kMeta, ""});
+  } else {
+    for (const Pair& pair : node.meta) secondary_keys.push_back({By::kMeta, MetaOwner(pair)});
+  }
+  return secondary_keys;
 }
 SecondaryKeys SecondaryKeysOf(const Service& service) {
-  return {{By::kName, Lower(service.name)}, {By::kNode, Lower(service.node)}};
+  return WithAddressKey({{By::kName, Lower(service.name)}, {By::kNode, Lower(service.node)}}, service.address);
 }
 SecondaryKeys SecondaryKeysOf(const Check& check) {
   SecondaryKeys secondary_keys{{By::kName, Lower(check.service_name)},
                                {By::kNode, Lower(check.node)},
-                               {By::kInstance, NodeScopedKey(check.node, check.service_id)}};
+                               {By::kInstance, NodeScopedKey(check.node, check.service_id)},
+                               {By::kStatus, check.status}};
   if (HasLinkedTags(check)) secondary_keys.push_back({By::kTags, NodeScopedKey(check.node, check.service_id)});
   return secondary_keys;
 }
@@ -110,6 +126,10 @@ std::uint64_t BytesOfRow(std::string_view key, std::string_view row) {
 }
 
 }  // namespace
+
+std::string MetaOwner(const Pair& pair) {
+  return OrderedNumber(StableHash(pair.value, StableHash(pair.name)));
+}
 
 Store::Store(Tables& tables) : tables_(tables) {
   tables_.Scan(store::Table::kConsul, [this](std::string_view key, std::string_view row) {

@@ -37,7 +37,13 @@ enum class By : char {
   kOrder,       // Has no owner. Orders timers by due time, tombstones by index, and held entries by key.
   kTags,        // Checks with linked tags (check_tags.h), by NodeScopedKey(node, service_id).
   kAuthMethod,  // Binding rules and tokens by auth method.
+  kStatus,      // Checks by status.
+  kMeta,        // Nodes by MetaOwner of each pair of their metadata, or by the empty owner if they have very many.
+  kAddress,     // Nodes and services by the bytes of their IP address (base/ip/ip_bytes.h).
 };
+
+// Returns a hash, which keeps the index small. Different pairs can therefore have the same owner.
+std::string MetaOwner(const Pair& pair);
 
 class Store {
  public:
