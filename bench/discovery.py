@@ -37,16 +37,18 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--encoding", choices=["gzip", "identity"], default="gzip", help="routes: set Accept-Encoding (default: %(default)s)")
     parser.add_argument("--only", default="", metavar="TEXT", help="routes: select the paths that contain this text")
     parser.add_argument("--agents", type=int, default=10_000, help="fleet: set the number of hosts (default: %(default)s)")
+    parser.add_argument("--consul-agents", type=int, default=2000, help="fleet: limit the number of Consul's hosts (default: %(default)s)")
     parser.add_argument("--flaps", type=float, default=20, help="fleet: set the changes of checks per second (default: %(default)s)")
     parser.add_argument("--seconds", type=int, default=15, help="fleet: set the duration of the steady load (default: %(default)s)")
     options = parser.parse_args()
 
+    fleets = options.agents, options.consul_agents
     if unknown := set(options.parts) - PARTS.keys():
         parser.error(f"no such part: {', '.join(unknown)}")
-    if min(options.rounds, options.watchers, options.instances, options.agents, options.flaps, options.seconds, *options.hosts) <= 0:
+    if min(options.rounds, options.watchers, options.instances, options.flaps, options.seconds, *options.hosts, *fleets) <= 0:
         parser.error("all numbers must be positive")
-    if options.agents % fleet.INSTANCES_PER_SERVICE or any(hosts % routes.RACK_HOSTS for hosts in options.hosts):
-        parser.error(f"--agents must be a multiple of {fleet.INSTANCES_PER_SERVICE}, and --hosts of {routes.RACK_HOSTS}")
+    if any(agents % fleet.INSTANCES_PER_SERVICE for agents in fleets) or any(hosts % routes.RACK_HOSTS for hosts in options.hosts):
+        parser.error(f"agents come in multiples of {fleet.INSTANCES_PER_SERVICE}, and --hosts of {routes.RACK_HOSTS}")
     if servers.CONSUL in options.servers and not CONSUL.exists():
         parser.error(f"{CONSUL} is not there: tools/install-packages consul")
     return options

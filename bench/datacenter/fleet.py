@@ -43,16 +43,18 @@ def describe_failure(seconds: float | None) -> Figure:
 class Fleet:
     """The agents of one datacenter. `figures` collects the results by the titles of their rows.
 
-    Hosts with numbers from `options.agents` on have no agent. They hold the small service "db", and the instances that carry stamps.
+    Hosts with numbers from `agents` on have no agent. They hold the small service "db", and the instances that carry stamps.
     """
 
     def __init__(self, datacenter: Datacenter, options: argparse.Namespace) -> None:
-        self.datacenter, self.options, self.figures = datacenter, options, dict[str, Figure]()
-        self.groups = options.agents // INSTANCES_PER_SERVICE  # The hosts of a group have the same services.
+        self.datacenter, self.options = datacenter, options
+        self.agents: int = min(options.agents, options.consul_agents) if datacenter.is_consul else options.agents
+        self.figures = {"Hosts and instances": Figure(f"{self.agents:,}; {self.agents * INSTANCES_PER_HOST:,}")}
+        self.groups = self.agents // INSTANCES_PER_SERVICE  # The hosts of a group have the same services.
         self.services = self.groups * INSTANCES_PER_HOST
         self.stamps, self.started = itertools.count(1), time.monotonic()
         self.killed: list[str] = []
-        self.watchers = int(options.agents)
+        self.watchers = self.agents
         self.rejoined = 0  # Failed hosts that have joined again, since the last call of record_failures.
 
     def services_of(self, host: int) -> list[str]:
@@ -73,7 +75,7 @@ class Fleet:
 
     def fill(self) -> None:
         """Writes the catalog in transactions, which is much faster than ten requests from each agent."""
-        agents = self.options.agents
+        agents = self.agents
         catalog.create_tokens(self.datacenter, agents)
         hosts = {host: self.services_of(host) for host in range(agents + self.groups)}
         hosts |= {agents + self.groups + number: ["db"] for number in range(SMALL_SERVICE_INSTANCES)}
@@ -100,11 +102,11 @@ class Fleet:
         wait_for(f"{self.datacenter.name} to accept a change", lambda: self.datacenter.leader().put(path, body).good)
 
     def stamp_small_service(self, stamp: int) -> None:
-        self.put("catalog/register", catalog.check_update(catalog.stamped_check(self.options.agents + self.groups, "db", stamp)))
+        self.put("catalog/register", catalog.check_update(catalog.stamped_check(self.agents + self.groups, "db", stamp)))
 
     def stamp_other_services(self, stamp: int, pause: float) -> None:
         """Changes the services of one group at a time, and pauses after each."""
-        for host in range(self.options.agents, self.options.agents + self.groups):
+        for host in range(self.agents, self.agents + self.groups):
             self.put("txn", [{"Check": {"Verb": "set", "Check": catalog.stamped_check(host, name, stamp)}} for name in self.services_of(host)])
             time.sleep(pause)
 
@@ -176,7 +178,7 @@ class Fleet:
 
     def measure_restart(self, generator: Generator, title: str, server: Any, how: signal.Signals, real_agent: Any) -> bool:
         # Consecutive hosts prefer different servers.
-        victims = [f"host-{self.options.agents - self.watchers + number}" for number in range(len(self.datacenter.servers))]
+        victims = [f"host-{self.agents - self.watchers + number}" for number in range(len(self.datacenter.servers))]
         self.watchers -= len(victims)
         self.killed += [*victims, real_agent.name]
         start = time.monotonic()
@@ -214,7 +216,7 @@ class Fleet:
         if not self.measure_restart(generator, "Restart of a follower", follower, signal.SIGTERM, real_agents[1]):
             return
 
-        names, start = [f"host-{host}" for host in range(self.options.agents)], time.monotonic()
+        names, start = [f"host-{host}" for host in range(self.agents)], time.monotonic()
         generator.run("kill", Hosts=names)
         self.figures["All agents die at once and fail after, s"] = describe_failure(self.seconds_until_failed(names, start))
 
@@ -227,7 +229,7 @@ class Fleet:
         for step in steps:
             started = sum(generator.run(step, Seconds=START_PATIENCE_SECONDS))
             self.report(generator, f"{started:,} hosts {step}")
-            if started < self.options.agents:
+            if started < self.agents:
                 self.figures[title] = Figure(f"only {started:,} {step} in {START_PATIENCE_SECONDS} s", "all", False)
                 return False
         self.figures[title] = Figure(f"{time.monotonic() - self.started:.0f}")
@@ -236,7 +238,7 @@ class Fleet:
     def measure(self) -> None:
         self.fill()
         has_agents = not self.datacenter.is_consul
-        with Generator(self.datacenter, [self.describe_host(host) for host in range(self.options.agents)], has_agents) as generator:
+        with Generator(self.datacenter, [self.describe_host(host) for host in range(self.agents)], has_agents) as generator:
             self.report(generator, "filled")
             if not self.start_hosts(generator, ["join", "watch"] if has_agents else ["watch"]):
                 return
@@ -261,7 +263,7 @@ def table(options: argparse.Namespace) -> Iterator[str]:
                 fleet.record_limits()
             columns.append(fleet.figures)
 
-    yield f"| {options.agents:,} hosts, {options.agents * INSTANCES_PER_HOST:,} instances | {' | '.join(options.servers)} | target | met |"
+    yield f"| {options.flaps:g} flaps per second | {' | '.join(options.servers)} | target | met |"
     yield "|---" * (len(columns) + 3) + "|"
     for title in {title: None for column in columns for title in column}:
         first = columns[0].get(title, Figure(""))

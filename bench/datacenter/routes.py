@@ -18,7 +18,7 @@ RACK_HOSTS = 10  # They share node metadata, a tag and two small services.
 UNHEALTHY_EVERY = 50  # Such a host has a check that warns, and a critical one.
 LOCATED_HOSTS = 10  # They have coordinates.
 SERVERS = 3  # Each is a node with a passing check and the service "consul".
-SAMPLES_MIN, SAMPLING_SECONDS = 3, 0.5
+SAMPLES_MIN, SAMPLES_MAX, SAMPLING_CPU_SECONDS = 3, 31, 0.4
 WRITES, WRITES_SETTLE_SECONDS = 100, 0.15  # Consul's followers may learn of the last commit 100 ms later.
 LARGE_POLICY = {"Name": "teams", "Rules": "\n".join(f'key_prefix "team-{n}/" {{ policy = "write" }}' for n in range(100))}
 
@@ -156,8 +156,7 @@ Row = tuple[str, list[list[float]]]  # A title, and for each column the figures 
 def medians(meters: list[Meter], read: Read, prepare: Callable[[Meter], object]) -> list[float]:
     """Returns the median cost for each server. The requests alternate between the servers, so that other load affects them equally."""
     samples: list[list[float]] = [[] for _ in meters]
-    deadline = time.monotonic() + SAMPLING_SECONDS
-    while len(samples[0]) < SAMPLES_MIN or time.monotonic() < deadline:
+    while len(samples[0]) < SAMPLES_MIN or (len(samples[0]) < SAMPLES_MAX and sum(itertools.chain(*samples)) < SAMPLING_CPU_SECONDS):
         for meter, costs in zip(meters, samples):
             prepare(meter)
             costs.append(meter.read(read))

@@ -57,8 +57,8 @@ class Datacenter:
 
         if self.is_consul:
             self.hosts.ports["https"], = free_ports(1)
-            # These are Consul's defaults. The harness's shorter timeouts would start elections under load.
-            self.hosts.settings["performance"] = {"raft_multiplier": 5}
+            # These are Consul's longest timeouts. With its default of 5, a large fan-out on two cores can end the leader's term.
+            self.hosts.settings["performance"] = {"raft_multiplier": 10}
 
     def __enter__(self) -> "Datacenter":
         with contextlib.ExitStack() as on_error:

@@ -75,7 +75,7 @@ func (a *agent) call(r request) int {
 	}
 	defer answer.release()
 	if answer.status != 200 {
-		count(fmt.Sprintf("refusal: %d %.80s", answer.status, answer.body))
+		count("refusal: " + answer.String())
 	}
 	return answer.status
 }

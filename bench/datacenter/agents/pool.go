@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"compress/gzip"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -41,9 +42,24 @@ var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func (r reply) release() { buffers.Put(r.body) }
 
+// text returns a decompressed copy of the body.
+func (r reply) text() []byte {
+	var content io.Reader = bytes.NewReader(r.body.Bytes())
+	if r.gzipped {
+		reader, err := gzip.NewReader(content)
+		check(err)
+		content = reader
+	}
+	text, err := io.ReadAll(content)
+	check(err)
+	return text
+}
+
+func (r reply) String() string { return fmt.Sprintf("%d %.80s", r.status, r.text()) }
+
 func (r reply) isOutage() bool {
-	return r.status == 503 || r.status == 500 && (bytes.Contains(r.body.Bytes(), []byte("No cluster leader")) ||
-		bytes.Contains(r.body.Bytes(), []byte("leadership lost")))
+	return r.status == 503 || r.status == 500 && (bytes.HasPrefix(r.text(), []byte("No cluster leader")) ||
+		bytes.HasPrefix(r.text(), []byte("leadership lost")))
 }
 
 // A connection speaks HTTP/1.1 directly, because net/http needs two more goroutines for each.
@@ -146,7 +162,7 @@ func (p *pool) send(r request) (reply, bool) {
 			return answer, true
 		}
 		if err == nil {
-			err = fmt.Errorf("%d %.60s", answer.status, answer.body)
+			err = errors.New(answer.String())
 		}
 		server = p.failOver(a, err)
 	}

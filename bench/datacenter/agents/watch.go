@@ -2,10 +2,8 @@ package main
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand"
 	"regexp"
 	"strconv"
@@ -49,14 +47,7 @@ func contentOf(service string, answer reply) *content {
 		return known
 	}
 
-	c := &content{wire: append([]byte(nil), answer.body.Bytes()...)}
-	c.text = c.wire
-	if answer.gzipped {
-		reader, err := gzip.NewReader(bytes.NewReader(c.wire))
-		check(err)
-		c.text, err = io.ReadAll(reader)
-		check(err)
-	}
+	c := &content{wire: append([]byte(nil), answer.body.Bytes()...), text: answer.text()}
 	for _, match := range stampPattern.FindAllSubmatch(c.text, -1) {
 		if stamp, _ := strconv.Atoi(string(match[1])); stamp > c.stamp {
 			c.stamp = stamp
@@ -108,7 +99,7 @@ func (a *agent) watch(answered chan<- bool) {
 		answer, reached := a.pool.send(request{"GET", "health/service/" + service + "?wait=10m&index=" + index, headers, nil, watchTimeout})
 		if !reached || answer.status != 200 {
 			if reached {
-				count(fmt.Sprintf("refusal: %d %.80s", answer.status, answer.body))
+				count("refusal: " + answer.String())
 			}
 			time.Sleep(watchRetry)
 			continue
