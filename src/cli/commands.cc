@@ -43,6 +43,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddLocks(app, action, tail);
   AddLock(app, action, tail);
   AddElect(app, action);
+  AddServices(app, action);
   AddDoctor(app, action);
   AddEndpoint(app, action);
   AddStatus(app, action);

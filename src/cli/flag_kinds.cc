@@ -52,7 +52,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      "--kind --since --until --zookeeper-user --cluster-id --adopt-cluster --recover-cluster "
      "TYPE VALUE --databases --password-file --why --listen --backups --from-dir PATH ID OUTCOME "
      "--from-backup --from-snapshot DIR --match --exclude --expect FOLDER --first-key --end-key --history-id "
-     "--profile --backup --recovery-file JOIN_TOKEN "}};
+     "--profile --backup --recovery-file --service JOIN_TOKEN "}};
 
 // An empty value, as from an unset variable, would select other or more things than the script's author meant.
 constexpr std::string_view kNeverEmpty =

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/quantities.h"
 #include "base/result.h"
@@ -19,13 +20,24 @@ inline constexpr char kProfileVariable[] = "QUORATE_PROFILE";
 
 struct Profile {
   std::string endpoints;
-  std::string space;  // Empty for `default`.
+  std::string space;                  // Empty for `default`.
+  std::string consul_endpoints = {};  // Empty if the space has no Consul port.
+  std::string consul_token = {};      // Empty unless the profile may register services.
 };
+
+inline constexpr std::pair<std::string_view, std::string Profile::*> kProfileLines[] = {
+    {"endpoints", &Profile::endpoints},
+    {"space", &Profile::space},
+    {"consul-endpoints", &Profile::consul_endpoints},
+    {"consul-token", &Profile::consul_token}};
 
 inline std::string FormatProfile(const Profile& profile, const std::string& key, const std::string& certificate,
                                  const std::string& ca) {
-  return "# A Quorate profile. It holds a private key, so keep it secret.\nendpoints = " + profile.endpoints + "\n" +
-         (profile.space.empty() ? "" : "space = " + profile.space + "\n") + key + certificate + ca;
+  std::string heading = "# A Quorate profile. It holds a private key, so keep it secret.\n";
+  for (const auto& [name, field] : kProfileLines) {
+    if (!(profile.*field).empty()) heading.append(name).append(" = ").append(profile.*field).append("\n");
+  }
+  return heading + key + certificate + ca;
 }
 
 inline Result<Profile> ReadProfile(const std::string& path) {
@@ -39,9 +51,9 @@ inline Result<Profile> ReadProfile(const std::string& path) {
     rest.remove_prefix(std::min(rest.size(), line.size() + 1));
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos) continue;
-    const std::string_view name = Trim(line.substr(0, equals));
-    if (name == "endpoints") profile.endpoints = Trim(line.substr(equals + 1));
-    if (name == "space") profile.space = Trim(line.substr(equals + 1));
+    for (const auto& [name, field] : kProfileLines) {
+      if (name == Trim(line.substr(0, equals))) profile.*field = Trim(line.substr(equals + 1));
+    }
   }
   if (!profile.endpoints.empty()) return profile;
   return Status::InvalidArgument(path + " is not a profile in UTF-8, because it has no line `endpoints = ...`");

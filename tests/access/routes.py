@@ -130,6 +130,8 @@ CONSUL = [
     ("PUT", "agent/check/warn/", GUARDED, "ttl"), ("PUT", "agent/check/fail/", GUARDED, "ttl"), ("PUT", "agent/check/pass/", GUARDED, "ttl"),
     ("PUT", "agent/check/update/", GUARDED, "ttl", {"Status": "passing"}),
     ("PUT", "agent/check/deregister/", GUARDED, "spare"), ("PUT", "agent/service/deregister/", GUARDED, "spare"),
+    ("PUT", "quorate/instance/", GUARDED, "x/a", {"Address": "127.0.0.1", "TTL": "1h"}), ("DELETE", "quorate/instance/", GUARDED, "x/a"),
+    ("GET", "quorate/services", FILTERED), ("GET", "quorate/services/", FILTERED, SECRET),
     ("GET", "internal/agent/records", GUARDED), ("GET", "internal/agent/rights", PUBLIC), ("PUT", "internal/agent/dns", PUBLIC),
     ("PUT", "internal/agent/join", PUBLIC), ("PUT", "internal/agent/heartbeat", PUBLIC), ("PUT", "internal/agent/undefined/", GUARDED, "x"),
     ("GET", "agent/self", GUARDED), ("GET", "agent/members", PUBLIC), ("GET", "agent/metrics", GUARDED), ("PUT", "agent/reload", GUARDED),

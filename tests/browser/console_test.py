@@ -290,7 +290,7 @@ def consuls_ui_leads_to_services_with_their_checks():
             "Node": f"host{number}", "Address": f"10.0.0.{number}", "Service": {"ID": f"web{number}", "Service": "web", "Port": 80, "Tags": ["v2"]},
             "Check": {"Name": "http", "ServiceID": f"web{number}", "Status": status, "Output": f"{status}: {MARKUP}"}})
     consul("PUT", "catalog/register", {"Node": "dead", "Address": "10.0.0.9", "Service": {"Service": "db"}, "Check": {"Name": "alive"}})
-    consul("PUT", "catalog/register", {"Node": "well", "Address": "10.0.0.8", "Service": {"Service": "api"}})
+    consul("PUT", "quorate/instance/api/a", {"TTL": "1h"})
     with ConsolePage(f"http://127.0.0.1:{CONSUL_PORT}/ui/") as bound:
         critical = [["db", "critical", "0 of 1", ""], ["web", "critical", "1 of 2", "v2"]]
         wait_for("the critical services first", lambda: bound.rows("Services")[:3] == [*critical, ["api", "passing", "1 of 1", ""]])

@@ -30,9 +30,10 @@ def toml_block(page, word):
 
 
 def restart_with_settings(node, settings):
-    """Adds to a node's settings file, and restarts the node as operate.md says."""
-    with open(node.settings, "a") as file:
-        file.write(settings)
+    """Adds or replaces lines of a node's settings file, and restarts the node as operate.md says."""
+    names = tuple(line.partition("=")[0] for line in settings.splitlines() if "=" in line)
+    kept = [line for line in node.settings.read_text().splitlines(keepends=True) if not line.startswith(names)]
+    node.settings.write_text("".join(kept) + settings)
     node.kill(signal.SIGTERM)
     node.start(*PATIENT_NODE).wait_serving()
     node.run("upgrade", "check", "--wait", "2m")
@@ -83,8 +84,9 @@ def dns_finds_a_service_that_a_token_has_registered():
     settings = toml_block(page, "listen-dns")
     with secure_cluster() as reader:
         for at, node in enumerate(reader.nodes):
-            # The nodes share one address here, so each needs a DNS port of its own.
-            restart_with_settings(node, reader.localize(settings.replace(":8600", f":{8600 + 10 * at}")))
+            # The nodes share one address here, so each needs ports of its own.
+            reader.map_port(8501 + 10 * at, node.consul)
+            restart_with_settings(node, reader.localize(settings.replace(":8501", f":{8501 + 10 * at}").replace(":8600", f":{8600 + 10 * at}")))
         reader.follow(page)
 
 

@@ -17,7 +17,7 @@ import tempfile
 from harness.cluster import PATIENCE_SECONDS, QUORATE, CommandFailed, address_of, free_ports, wait_for
 from harness.processes import children_of, is_alive
 
-PORTS_PER_NODE = 4
+PORTS_PER_NODE = 5
 
 
 def quorate(*arguments, profile=None, check=True, cwd=None):
@@ -53,7 +53,7 @@ class SecureNode:
 
     def __init__(self, cluster, name):
         self.cluster, self.name = cluster, name
-        self.etcd, self.peer, self.zookeeper, self.consul = map(address_of, consecutive_free_ports())
+        self.etcd, self.peer, self.zookeeper, self.consul, self.dns = map(address_of, consecutive_free_ports())
         self.admin = self.etcd  # There is no admin port. The client port has the same pages.
         self.directory = cluster.directory / name
         self.settings = self.directory / "quorate.toml"

@@ -62,6 +62,7 @@ class Transaction {
   void DeleteTree(const std::string& prefix);
   Status RequireAuthMethod(const std::string& name) const;
   const Check& StoreCheck(Check check);
+  void RemoveWithChecks(const Service& service);
   void ExpireCheck(TimerKind kind, const Check& check);
 
   // Delete removes a record together with the records that depend on it.

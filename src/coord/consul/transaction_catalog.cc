@@ -1,5 +1,6 @@
 // The part of Transaction that handles nodes, services, checks, events, prepared queries and ACLs.
 #include "coord/consul/check_tags.h"
+#include "coord/consul/instance_node.h"
 #include "coord/consul/transaction.h"
 
 namespace quorate::coord::consul {
@@ -44,7 +45,7 @@ Status Transaction::Set(Node node) {
 }
 
 void Transaction::Delete(const Node& node) {
-  DeleteAll(store_.Lookup<Service>(By::kNode, KeyOf(node)));
+  for (const Service* service : ToVector(store_.Lookup<Service>(By::kNode, KeyOf(node)))) RemoveWithChecks(*service);
   DeleteAll(store_.Lookup<Check>(By::kNode, KeyOf(node)));
   DeleteAll(store_.Lookup<Session>(By::kNode, KeyOf(node)));
   if (const Note* coordinate = store_.Find<Note>(kCoordinateNotePrefix + KeyOf(node))) Remove(*coordinate);
@@ -57,9 +58,17 @@ Status Transaction::Set(Service service) {
   return UpsertAndReturn(std::move(service));
 }
 
-void Transaction::Delete(const Service& service) {
+void Transaction::RemoveWithChecks(const Service& service) {
   DeleteAll(store_.Lookup<Check>(By::kInstance, KeyOf(service)));
   Remove(service);
+}
+
+void Transaction::Delete(const Service& service) {
+  RemoveWithChecks(service);
+  if (level_ < kInstanceNodeLevel) return;
+  const Node* node = store_.Find<Node>(Lower(service.node));
+  if (node != nullptr && IsInstanceNode(*node) && store_.Lookup<Service>(By::kNode, KeyOf(*node)).empty())
+    Delete(*node);
 }
 
 Status Transaction::Set(Check check) {

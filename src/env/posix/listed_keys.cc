@@ -36,4 +36,10 @@ ListedKeys::Withdrawal ListedKeys::Find(const X509* certificate) const {
   return found == withdrawals_.end() ? nullptr : found->second;
 }
 
+bool ListedKeys::HasFingerprintPrefix(const std::string& prefix) const {
+  const std::scoped_lock lock(mutex_);
+  const auto found = withdrawals_.lower_bound({prefix, ""});
+  return found != withdrawals_.end() && found->first.first.starts_with(prefix);
+}
+
 }  // namespace quorate::env

@@ -28,6 +28,8 @@ class ListedKeys {
   void Replace(const std::set<Key>& keys);
   // Returns a flag that is set when the key is withdrawn, or null if the key is not listed.
   Withdrawal Find(const X509* certificate) const;
+  // Returns true if the fingerprint of a listed key begins with `prefix`.
+  bool HasFingerprintPrefix(const std::string& prefix) const;
 
  private:
   mutable std::mutex mutex_;

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "coord/consul/instance_node.h"
+#include "coord/consul/instances.h"
 #include "frontend/consul/input.h"
 
 namespace quorate::frontend::consul {
@@ -46,7 +48,7 @@ unsigned TransactionTraitsOf(std::string_view body) {
 
 }  // namespace
 
-[[gnu::flatten]] unsigned RequestTraitsOf(const Route& route, const Request& request) {
+[[gnu::flatten]] unsigned RequestTraitsOf(const Route& route, const Request& request, const Store& store) {
   using enum requests::Trait;
   const bool is_read = route.method.empty() || route.method == "GET";
   if (route.path == "/v1/kv/") {
@@ -55,6 +57,12 @@ unsigned TransactionTraitsOf(std::string_view body) {
   }
   if (route.path == "/v1/txn") return TransactionTraitsOf(request.body);
   if (route.path == "/v1/session/destroy/") return kWrite | kUnlimited;
+  if (route.path == "/v1/quorate/instance/") {
+    if (route.method != "PUT") return kWrite | kUnlimited;
+    // A limit on renewals would fail healthy instances, so it applies only to new ones.
+    const bool is_new = NodesWithMeta(store, {{kInstanceMetaKey, request.name}}).empty();
+    return is_new ? kWrite : kUnlimited;
+  }
   if (route.Is(Route::kLogin)) return kLogin;
   if (!is_read && IsBelowAny(route, {"/v1/operator/raft/", "/v1/agent/force-leave/", "/v1/snapshot"}))
     return kAdminChange | kUnlimited;
@@ -68,7 +76,8 @@ unsigned TransactionTraitsOf(std::string_view body) {
 }
 
 bool HasPublicName(const Route& route) {
-  return IsBelowAny(route, {"/v1/kv/", "/v1/catalog/", "/v1/health/", "/v1/agent/", "/v1/event/"});
+  return IsBelowAny(route,
+                    {"/v1/kv/", "/v1/catalog/", "/v1/health/", "/v1/agent/", "/v1/event/", "/v1/quorate/instance/"});
 }
 
 void DescribeWrite(const Operations& operations, requests::Request* description) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "base/quantities.h"
 #include "base/time_units.h"
@@ -22,6 +23,9 @@ struct AclOptions {
   bool default_allow = true;  // Applies if no rule matches.
   bool key_list_policy = false;
   std::string master_token, default_token;
+  bool public_dns = false;  // If DNS has no token of its own, it shows all services and nodes.
+  // Returns true if the cluster lists the credential with this id (credential_token.h). Null if it lists none.
+  std::function<bool(std::string_view id)> is_listed = {};
   // Set by --require-auth. A request then needs its own token, or the certificate of an administrator of `space`.
   bool required = false;
   std::string space = "default";

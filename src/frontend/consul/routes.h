@@ -42,6 +42,8 @@ Routes TxnRoutes();
 Routes SessionRoutes();
 Routes CatalogRoutes();
 Routes AgentRoutes();
+Routes InstanceRoutes();
+Routes OverviewRoutes();
 Routes LivenessRoutes();
 Routes ClusterRoutes();
 Routes CoordinateRoutes();

@@ -267,7 +267,7 @@ void CheckDnsHasToken(const std::vector<MemberAccess>& members, Findings* out) {
                   Check::kAccess,
                   "",
                   Concat("DNS on ", FormatFirstNames(names, false), " finds no service, because Consul's ACLs deny it"),
-                  {{"Let the anonymous token read services and nodes, or start the members with --dns token_file=FILE "
+                  {{"Start the members with --consul acl.public_dns=true, or with --dns token_file=FILE "
                     "(docs/guide/discovery.md)"}}});
 }
 

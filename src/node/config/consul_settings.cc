@@ -40,6 +40,7 @@ void TakeAcls(Properties& properties, frontend::consul::AclOptions* acl) {
   const bool enabled_is_set = properties.all().contains("acl.enabled");
   properties.TakeBool("acl.enabled", &acl->enabled);
   properties.TakeBool("acl.enable_key_list_policy", &acl->key_list_policy);
+  properties.TakeBool("acl.public_dns", &acl->public_dns);
   const std::string policy = properties.Take("acl.default_policy").value_or("allow");
   acl->default_allow = policy == "allow";
   if (!acl->default_allow && policy != "deny")

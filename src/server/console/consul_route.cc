@@ -14,8 +14,8 @@ namespace quorate::server::console {
 namespace {
 
 constexpr std::size_t kConsulResponseBytesMax = 32 << 20;
-constexpr std::array<std::string_view, 4> kReadablePaths = {"/v1/kv/", "/v1/catalog/", "/v1/health/",
-                                                            "/v1/session/list"};
+constexpr std::array<std::string_view, 5> kReadablePaths = {"/v1/kv/", "/v1/catalog/", "/v1/health/",
+                                                            "/v1/session/list", "/v1/quorate/services"};
 // A list of the allowed parameters excludes blocking queries, recursive deletes and tokens in the URL.
 constexpr std::array<std::string_view, 7> kAllowedParameters = {"keys",  "separator", "sizes", "limit",
                                                                 "after", "cas",       "flags"};

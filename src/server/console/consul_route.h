@@ -1,6 +1,6 @@
 // The console's route for Consul's data. It passes a request on to Consul's own API, which applies its ACLs and the
-// guards. Only the requests that the console needs are allowed: reads of keys, the catalog and sessions, and writes of
-// single keys with compare-and-swap. Runs on the main thread.
+// guards. Only the requests that the console and `quorate services` need are allowed: reads of keys, the catalog and
+// sessions, and writes of single keys with compare-and-swap. Runs on the main thread.
 #pragma once
 
 #include "server/console/data_request.h"

@@ -10,7 +10,8 @@ DnsPort::DnsPort(const Port::Context& context, const frontend::consul::Options& 
     : reactor_(context.reactor),
       pacer_(pacer),
       directory_(context.host.machine().consul(), authority,
-                 {options.datacenter, options.node, settings.token, settings.only_passing, context.host.backend()}),
+                 {options.datacenter, options.node, settings.token, settings.only_passing, context.host.backend(),
+                  options.acl.public_dns}),
       responder_(settings, directory_, context.random.Next()) {
   responder_.AccountIn(reactor_.gate, options.acl.space);
 }

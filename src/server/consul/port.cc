@@ -4,7 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "base/hex.h"
 #include "coord/space/types.h"
+#include "env/posix/listed_keys.h"
 #include "frontend/consul/api.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
@@ -234,6 +236,12 @@ Result<std::unique_ptr<Port>> OpenAt(const Port::Context& context, const std::ve
   options.max_staleness_ns = context.config.max_staleness.consul_ns;
   options.acl.required = context.config.require_auth;
   options.acl.space = context.space;
+  if (context.config.listed_keys) {
+    options.acl.is_listed = [keys = context.config.listed_keys->clients](std::string_view id) {
+      const std::optional<std::string> prefix = ParseHexBytes(id);
+      return prefix && !prefix->empty() && keys->HasFingerprintPrefix(*prefix);
+    };
+  }
   const DescriptorShares shares(context, !dns.empty());
   auto port = std::make_unique<PortImpl>(context, std::move(options), shares);
   RETURN_IF_ERROR(port->Listen(http));

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -31,6 +32,12 @@ constexpr std::uint64_t kKeyCheckIntervalNs = 500 * kMillisecond;
 
 std::string CredentialIdOf(const coord::ListedKey& key) {
   return HexBytes(key.fingerprint.substr(0, kCredentialIdBytes));
+}
+
+// `name` is USER or USER@SPACE.
+std::string SpaceOfCredential(const std::string& name) {
+  const bool is_for_default = name.empty() || coord::CertificateBelongsTo(name, coord::kDefaultSpace);
+  return is_for_default ? std::string(coord::kDefaultSpace) : name.substr(name.rfind('@') + 1);
 }
 
 v1::Credential DescribeCredential(const coord::ListedKey& key) {
@@ -79,13 +86,16 @@ void AddSharedSettings(const ServeConfig& config, v1::JoinClusterResponse* respo
   response->set_cluster_token(config.flag_token);
   response->set_serves_zookeeper(config.zookeeper != nullptr && config.zookeeper->auth.listen_secure);
   response->set_serves_consul(!config.consul->listen.empty());
+  const bool has_public_dns = config.consul->api.acl.public_dns && config.consul->dns.token.empty();
+  response->set_serves_dns(has_public_dns && !config.consul->listen_dns.empty());
 }
 
 }  // namespace
 
 CredentialService::CredentialService(NodeCallDispatcher& calls, const ServeConfig& config,
-                                     spaces::SpaceManager& manager, KeyListKeeper* keeper)
-    : config_(config), manager_(manager), keeper_(keeper) {
+                                     spaces::SpaceManager& manager, KeyListKeeper* keeper,
+                                     CredentialTokens::Hooks hooks)
+    : config_(config), manager_(manager), keeper_(keeper), tokens_(config, context_, std::move(hooks)) {
   Register<v1::CreateCredentialRequest>(calls, NodeMethod::kCreateCredential,
                                         std::bind_front(&CredentialService::Create, this));
   Register<v1::ListCredentialsRequest>(
@@ -143,28 +153,49 @@ Status CredentialService::Create(const v1::CreateCredentialRequest& request, con
     ASSIGN_OR_RETURN(key.fingerprint, FingerprintOfPem(pair.certificate));
     response.set_secret(pair.key);
     response.set_certificate(pair.certificate);
+    for (const std::string& url : tokens_.ConsulUrlsOf(SpaceOfCredential(key.name))) response.add_consul_urls(url);
   } else {
     return Status::InvalidArgument("quorate: a node gets its key from quorate join");
   }
 
   *response.mutable_credential() = DescribeCredential(key);
+  if (request.services().empty()) {
+    ListKey(key, response.SerializeAsString(), reply, origin);
+    return Status::Ok();
+  }
+
+  // The token comes first, because it has no effect until its key is listed.
+  if (key.kind == KeyKind::kJoinToken) return Status::InvalidArgument("quorate: a join token has no services");
+  const std::string space = SpaceOfCredential(key.name);
+  ASSIGN_OR_RETURN(const coord::consul::Token token,
+                   tokens_.Make(space, CredentialIdOf(key), {request.services().begin(), request.services().end()}));
+  response.set_consul_token(token.secret);
+  tokens_.Store(
+      space, token, origin,
+      lifetime_.Guard([this, key, message = response.SerializeAsString(), reply, origin](const Status& stored) {
+        if (stored.ok()) {
+          ListKey(key, message, reply, origin);
+        } else {
+          reply(stored);
+        }
+      }));
+  return Status::Ok();
+}
+
+void CredentialService::ListKey(const coord::ListedKey& key, const std::string& response, const CallReply& reply,
+                                const coord::Origin& origin) {
   // `quorate init` ends with this call. Its node must then be the only listed one, also after a restore.
   const auto add_key = [this, key](Keys* keys) {
-    const bool is_for_default = key.name.empty() || coord::CertificateBelongsTo(key.name, coord::kDefaultSpace);
-    const std::string space = key.name.substr(key.name.rfind('@') + 1);
-    if (!is_for_default && context_.table().FindByName(space) == nullptr)
+    const std::string space = SpaceOfCredential(key.name);
+    if (space != coord::kDefaultSpace && context_.table().FindByName(space) == nullptr)
       return Status::NotFound("quorate: there is no space " + space);
 
     UpdateKeys(keys);
     return AddListedKey(key, keys);
   };
   ChangeKeys(
-      add_key,
-      [reply, message = response.SerializeAsString()](const Status& status) {
-        reply(status.ok() ? Result<std::string>(message) : status);
-      },
+      add_key, [reply, response](const Status& status) { reply(status.ok() ? Result<std::string>(response) : status); },
       origin);
-  return Status::Ok();
 }
 
 Status CredentialService::List(const CallReply& reply) {
@@ -206,11 +237,30 @@ Status CredentialService::Revoke(const v1::RevokeCredentialsRequest& request, co
   };
   ChangeKeys(
       change,
-      [reply, revoked](const Status& status) {
+      [this, reply, revoked, origin](const Status& status) {
+        if (status.ok()) DeleteTokens(*revoked, origin);
         reply(status.ok() ? Result<std::string>(revoked->SerializeAsString()) : status);
       },
       origin);
   return Status::Ok();
+}
+
+// The tokens have already ended with their keys, so a revocation does not wait for a space that has no quorum.
+void CredentialService::DeleteTokens(const v1::CredentialList& revoked, const coord::Origin& origin) const {
+  std::map<std::string, std::vector<std::string>> ids_by_space;
+  for (const v1::Credential& credential : revoked.credentials()) {
+    const bool is_client = credential.kind() <= v1::Credential::ZOOKEEPER_CLIENT;
+    if (is_client) ids_by_space[SpaceOfCredential(credential.name())].push_back(credential.id());
+  }
+
+  for (const auto& [space, ids] : ids_by_space) {
+    if (tokens_.ConsulUrlsOf(space).empty()) continue;
+    tokens_.Delete(space, ids, origin, [space](const Status& status) {
+      if (status.ok()) return;
+      LogInfo("the space " + space +
+              " may keep the records of revoked Consul tokens, which no longer work: " + status.message());
+    });
+  }
 }
 
 // The member is added before its key, so the leader never takes the key for that of a removed node.

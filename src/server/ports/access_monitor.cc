@@ -47,7 +47,8 @@ ListenerAccess DescribeListener(const ServeConfig& config, PortProtocol protocol
       return make_listener(ListenerAccess::kDns, ListenerAccess::kCredentials);
     const bool denies =
         config.consul != nullptr && config.consul->api.acl.enabled && !config.consul->api.acl.default_allow;
-    if (denies) return make_listener(ListenerAccess::kDns, ListenerAccess::kAclDeny);
+    const bool is_public = denies && config.consul->api.acl.public_dns && config.consul->dns.token.empty();
+    if (denies && !is_public) return make_listener(ListenerAccess::kDns, ListenerAccess::kAclDeny);
     return make_listener(ListenerAccess::kDns, config.require_auth ? ListenerAccess::kExempt : ListenerAccess::kOpen);
   }
   if (protocol_kind == PortProtocol::kZooKeeper) {

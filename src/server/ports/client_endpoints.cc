@@ -87,7 +87,11 @@ Status ClientEndpoints::Open(Dependencies deps) {
   history_service_.emplace(deps_->spaces.calls(), deps_->spaces.manager(), deps_->journal);
   traffic_settings_.emplace(deps_->spaces.calls(), config_.name, deps_->spaces.manager(), requests_.queue);
   if (key_list_) key_list_->Start(deps_->spaces.manager().context());
-  credentials_.emplace(deps_->spaces.calls(), config_, deps_->spaces.manager(), key_list_ ? &*key_list_ : nullptr);
+  credentials_.emplace(
+      deps_->spaces.calls(), config_, deps_->spaces.manager(), key_list_ ? &*key_list_ : nullptr,
+      CredentialTokens::Hooks{
+          .consul_urls = [this](const std::string& space) { return space_endpoints_->ConsulUrlsOf(space); },
+          .backend_of = [this](GroupId group) { return deps_->spaces.backends().Find(group); }});
   StartFrontends();
   if (serving_rules().serves_operators) RETURN_IF_ERROR(OpenZooKeeper());
   return AdmitClients();

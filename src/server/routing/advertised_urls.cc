@@ -3,9 +3,17 @@
 #include <algorithm>
 #include <set>
 
+#include "node/config/consul_settings.h"
 #include "node/config/space_flags.h"
 
 namespace quorate::server {
+namespace {
+
+std::string EntrySuffixOf(const std::string& space, coord::SpacePort::Wire protocol) {
+  return "=" + space + ":" + std::to_string(static_cast<int>(protocol));
+}
+
+}  // namespace
 
 std::string AdvertisedUrls::EntryOf(SpaceAddress port) const {
   std::string advertised_host;  // The host name that clients use and that the certificate covers.
@@ -21,8 +29,7 @@ std::string AdvertisedUrls::EntryOf(SpaceAddress port) const {
   if (port.address.host_port.port == 0 || host.empty()) return "";
 
   const std::string url = port.address.ToUrl();
-  if (port.protocol != coord::SpacePort::Wire::kEtcd)
-    return url + "=" + port.space + ":" + std::to_string(static_cast<int>(port.protocol));
+  if (port.protocol != coord::SpacePort::Wire::kEtcd) return url + EntrySuffixOf(port.space, port.protocol);
   return std::ranges::count(config_.advertise_etcd, url) == 0 ? url + "=" + port.space : "";
 }
 
@@ -38,7 +45,12 @@ bool AdvertisedUrls::UpdateLocal(const std::vector<SpaceAddress>& open) {
     if (at.ok() && url.starts_with("https://") && !config_.space_domains.empty())
       urls.insert(ClientAddress{{"*." + config_.space_domains.front(), at->port}, true}.ToUrl());
   }
-  for (const SpaceAddress& port : open) {
+  std::vector<SpaceAddress> ports = open;
+  if (config_.consul != nullptr) {
+    for (const ClientAddress& address : config_.consul->listen)
+      ports.push_back({std::string(coord::kDefaultSpace), coord::SpacePort::Wire::kConsul, address});
+  }
+  for (const SpaceAddress& port : ports) {
     if (std::string entry = EntryOf(port); !entry.empty()) urls.insert(std::move(entry));
   }
 
@@ -58,6 +70,18 @@ std::vector<std::string> AdvertisedUrls::UrlsOf(const std::string& space, NodeId
     if (target_space.empty() && star != std::string_view::npos) by_name.emplace_back(url).replace(star, 1, space);
   }
   return by_port.empty() ? by_name : by_port;
+}
+
+std::vector<std::string> AdvertisedUrls::ConsulUrlsOf(const std::string& space, NodeId node) const {
+  const auto found = by_node_.find(node);
+  if (found == by_node_.end()) return {};
+  const std::string suffix = EntrySuffixOf(space, coord::SpacePort::Wire::kConsul);
+  std::vector<std::string> urls;
+  for (const std::string& entry : found->second) {
+    if (entry.starts_with("https://") && entry.ends_with(suffix))
+      urls.push_back(entry.substr(0, entry.size() - suffix.size()));
+  }
+  return urls;
 }
 
 }  // namespace quorate::server

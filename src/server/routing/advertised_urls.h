@@ -4,6 +4,7 @@
 // An entry is either "URL=SPACE" for a space's own port, or a URL with * in place of the space name for --space-domain.
 // A node advertises only ports that it has opened. A peer has no entries until it has sent them to this process.
 // A port of another protocol than etcd's has the entry "URL=SPACE:PROTOCOL", so that it is in no member list.
+// That includes --listen-consul, because a profile names the Consul ports of all nodes.
 //
 // Runs on the main thread.
 #pragma once
@@ -27,6 +28,8 @@ class AdvertisedUrls {
   void SetForNode(NodeId node, std::vector<std::string> urls) { by_node_[node] = std::move(urls); }
   // Returns the URLs of the space's own ports on `node`, or the domain URLs if there is no such port.
   std::vector<std::string> UrlsOf(const std::string& space, NodeId node) const;
+  // Returns the URLs of the Consul ports with TLS at which `node` serves the space.
+  std::vector<std::string> ConsulUrlsOf(const std::string& space, NodeId node) const;
   // Returns true if `node` advertises what this node would advertise if it had opened `port`.
   bool IsOpenAt(NodeId node, const SpaceAddress& port) const;
 

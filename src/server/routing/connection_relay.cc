@@ -210,7 +210,8 @@ void ConnectionRelay::Poll() {
         .mapped()
         .done(Status::Unavailable("quorate: the space's replica did not respond"));
   }
-  if (context.table().all().empty()) return;  // Only spaces have URLs to announce.
+  // Only the member lists of spaces and the profiles of a secure cluster need the URLs.
+  if (context.table().all().empty() && !deps_.require_auth) return;
   for (const auto& [node_tag, peer] : context.router.peers()) {
     if (!peer.link || !announced_to_.insert(peer.node).second) continue;
     mux_.Send(peer.node, coord::kSystemGroup,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 
 #include "monitor/metrics/exposition.h"
 #include "node/config/exposure.h"
@@ -32,6 +33,13 @@ class SpaceEndpointsImpl final : public SpaceEndpoints, private spaces::ReplicaS
   ConnectionRelay& relay() override { return relay_; }
   SpaceServices& services() override { return services_; }
   std::vector<SpaceAddress> open_addresses() const override { return ports_.open_addresses(); }
+
+  std::vector<std::string> ConsulUrlsOf(const std::string& space) const override {
+    std::set<std::string> urls;
+    for (const coord::MemberInfo& member : context_.system_group.backend().members())
+      urls.insert_range(advertised_urls_.ConsulUrlsOf(space, NodeIdOf(member.id)));
+    return {urls.begin(), urls.end()};
+  }
 
   Status Open() override {
     RETURN_IF_ERROR(ports_.OpenConfiguredPorts());

@@ -41,6 +41,8 @@ class SpaceEndpoints {
   virtual ConnectionRelay& relay() = 0;
   virtual SpaceServices& services() = 0;
   virtual std::vector<SpaceAddress> open_addresses() const = 0;  // The spaces' own ports on this node.
+  // Returns the URLs of the space's Consul ports with TLS, on all members that this process has heard from.
+  virtual std::vector<std::string> ConsulUrlsOf(const std::string& space) const = 0;
   // Opens the spaces' ports. Call it once the listener accepts and the node's own ports are bound.
   virtual Status Open() = 0;
   virtual void Tick() = 0;  // Call about every 100 ms.

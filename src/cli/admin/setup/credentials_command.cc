@@ -1,7 +1,8 @@
 // Implements `quorate credentials`, which issues, lists and revokes the profiles and join tokens of a cluster.
 //
 // A credential only proves a name. The rights belong to the user of that name, so several credentials of one user can
-// overlap.
+// overlap. The services that a user may register are recorded as roles without permissions, and each new credential
+// gets a Consul token for them.
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@
 #include "cli/common/connection_flags.h"
 #include "client/profile.h"
 #include "coord/auth/credential.h"
+#include "frontend/consul/routes/instance_routes.h"
 #include "node/authority/certificate_authority.h"
 #include "node/config/config.h"
 #include "toolkit/json.h"
@@ -26,10 +28,14 @@ namespace quorate::cli {
 namespace setup {
 namespace {
 
+// No user can have such a name, so this is never a user's own role.
+constexpr std::string_view kServiceRolePrefix = "service:";
+
 struct CredentialsArguments {
   ConnectionArguments connection;
   std::string name;
   std::vector<std::string> prefixes;
+  std::vector<std::string> services;
   bool all_keys = false;
   bool read_only = false;
   bool for_zookeeper = false;
@@ -37,7 +43,9 @@ struct CredentialsArguments {
   bool for_monitoring = false;
   std::int64_t ttl_seconds = kJoinTokenSeconds;
 
-  bool names_rights() const { return !prefixes.empty() || all_keys || for_backups || for_monitoring; }
+  bool names_rights() const {
+    return !prefixes.empty() || !services.empty() || all_keys || for_backups || for_monitoring;
+  }
 };
 
 std::vector<authpb::Permission> PermissionsOf(const CredentialsArguments& arguments) {
@@ -58,6 +66,7 @@ std::set<std::string> RolesOf(const CredentialsArguments& arguments) {
   std::set<std::string> roles;
   if (arguments.for_backups) roles.insert(coord::kBackupRole);
   if (!PermissionsOf(arguments).empty()) roles.insert(arguments.name);
+  for (const std::string& service : arguments.services) roles.insert(std::string(kServiceRolePrefix) + service);
   return roles;
 }
 
@@ -106,13 +115,13 @@ Status GrantRights(client::EtcdClient& client, const CredentialsArguments& argum
   return Status::Ok();
 }
 
-// `has_profiles` is true if credentials with the user's name are listed.
-Status PrepareUser(const CredentialsArguments& arguments, bool has_profiles) {
-  ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(arguments.connection));
+// Returns the services that the user may register. `has_profiles` is true if credentials with its name are listed.
+Result<std::vector<std::string>> CheckUser(client::EtcdClient& client, const CredentialsArguments& arguments,
+                                           bool has_profiles) {
   etcdserverpb::AuthUserGetRequest get;
   get.set_name(arguments.name);
   etcdserverpb::AuthUserGetResponse user;
-  const Status found = client->Auth("UserGet", get, &user, true);
+  const Status found = client.Auth("UserGet", get, &user, true);
   if (found.code() != StatusCode::kFailedPrecondition) RETURN_IF_ERROR(found);  // That code means: no such user.
 
   if (!found.ok() && has_profiles) {
@@ -120,15 +129,24 @@ Status PrepareUser(const CredentialsArguments& arguments, bool has_profiles) {
                                       " has valid profiles, which would get the new rights: revoke them first");
   }
   if (arguments.names_rights()) {
-    RETURN_IF_ERROR(CheckHasNoOtherRights(*client, arguments, user));
-    if (has_profiles) std::fputs("The user's other profiles have these rights too.\n", stderr);
-  } else if (!found.ok() && !arguments.for_zookeeper) {
+    RETURN_IF_ERROR(CheckHasNoOtherRights(client, arguments, user));
+    const bool shares_rights = arguments.services.empty() || !PermissionsOf(arguments).empty() || arguments.for_backups;
+    if (has_profiles && shares_rights) std::fputs("The user's other profiles have these rights too.\n", stderr);
+    if (has_profiles && !arguments.services.empty())
+      std::fputs("The user's other profiles keep the services that they were created with.\n", stderr);
+    return arguments.services;
+  }
+  if (!found.ok() && !arguments.for_zookeeper) {
     return Status::InvalidArgument(
         "there is no user " + arguments.name +
-        ", so say what it may do: --prefix, --all-keys, --zookeeper, --backups or --monitoring");
+        ", so say what it may do: --prefix, --all-keys, --service, --zookeeper, --backups or --monitoring");
   }
-  RETURN_IF_ERROR(AddRootAndEnableAuth(*client));
-  return GrantRights(*client, arguments);
+
+  std::vector<std::string> services;
+  for (const std::string& role : user.roles()) {
+    if (role.starts_with(kServiceRolePrefix)) services.push_back(role.substr(kServiceRolePrefix.size()));
+  }
+  return services;
 }
 
 // Returns the client addresses of the members that have started, separated by commas.
@@ -160,6 +178,8 @@ Status CheckCreateArguments(const CredentialsArguments& arguments, const std::st
   if (arguments.name == coord::kBackupRole) return Status::InvalidArgument("NAME is reserved for a role");
   if (!space.empty() && (arguments.for_backups || arguments.for_monitoring))
     return Status::InvalidArgument("--backups and --monitoring concern the whole cluster: leave out --space");
+  for (const std::string& service : arguments.services)
+    RETURN_IF_ERROR(frontend::consul::CheckInstanceService(service));
   if (arguments.read_only && PermissionsOf(arguments).empty())
     return Status::InvalidArgument("--read-only needs --prefix or --all-keys");
   return Status::Ok();
@@ -170,6 +190,27 @@ Status PrintProfile(const std::string& profile) {
     ::fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR);
   if (std::fputs(profile.c_str(), stdout) >= 0 && std::fflush(stdout) == 0) return Status::Ok();
   return Status::Internal("cannot write the profile");
+}
+
+// Creates the credential of a user other than root, and grants the rights that `arguments` names.
+Result<v1::CreateCredentialResponse> CreateForUser(const CredentialsArguments& arguments, bool has_profiles,
+                                                   v1::CreateCredentialRequest request,
+                                                   client::EtcdClient& in_default) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> in_space, MakeClient(arguments.connection));
+  ASSIGN_OR_RETURN(const std::vector<std::string> services, CheckUser(*in_space, arguments, has_profiles));
+  request.mutable_services()->Assign(services.begin(), services.end());
+
+  // If the server refuses the services, for example without a Consul port, the user must not get their roles.
+  ASSIGN_OR_RETURN(v1::CreateCredentialResponse created, CreateCredential(in_default, request));
+  Status granted = AddRootAndEnableAuth(*in_space);
+  if (granted.ok()) granted = GrantRights(*in_space, arguments);
+  if (granted.ok()) return created;
+
+  // Nobody has the key, but a listed credential without its user would block the next attempt.
+  const std::string& id = created.credential().id();
+  if (!RevokeCredentials(in_default, id).ok())
+    std::fprintf(stderr, "Before you try again, run: quorate credentials revoke %s\n", id.c_str());
+  return granted;
 }
 
 Status Create(const CredentialsArguments& arguments, client::EtcdClient& client) {
@@ -187,17 +228,30 @@ Status Create(const CredentialsArguments& arguments, client::EtcdClient& client)
   };
   const bool had_zookeeper = has_listed(v1::Credential::ZOOKEEPER_CLIENT);
   const bool is_root = arguments.name == coord::kRootName;
-  if (!is_root) RETURN_IF_ERROR(PrepareUser(arguments, had_zookeeper || has_listed(v1::Credential::CLIENT)));
+  const bool has_profiles = had_zookeeper || has_listed(v1::Credential::CLIENT);
 
   // A profile that names no rights is meant to replace another one, so it keeps ZooKeeper's port too.
   const bool for_zookeeper = is_root || arguments.for_zookeeper || (had_zookeeper && !arguments.names_rights());
   request.set_kind(for_zookeeper ? v1::Credential::ZOOKEEPER_CLIENT : v1::Credential::CLIENT);
-  ASSIGN_OR_RETURN(const v1::CreateCredentialResponse created, CreateCredential(client, request));
+  ASSIGN_OR_RETURN(
+      const v1::CreateCredentialResponse created,
+      is_root ? CreateCredential(client, request) : CreateForUser(arguments, has_profiles, request, client));
   std::fprintf(stderr, "Created the credential %s of %s.\n", created.credential().id().c_str(), request.name().c_str());
   if (endpoints.find(',') == std::string::npos)
     std::fputs("The profile has only one endpoint. If more nodes join, add them to it.\n", stderr);
+
+  client::Profile profile{.endpoints = endpoints, .space = space, .consul_token = created.consul_token()};
+  if (is_root || !profile.consul_token.empty()) {
+    for (const std::string& url : created.consul_urls())
+      profile.consul_endpoints.append(profile.consul_endpoints.empty() ? "" : ",").append(url);
+  }
+  if (!profile.consul_token.empty() && created.consul_urls_size() <= std::ranges::count(endpoints, ','))
+    std::fputs("Some nodes are down or have no Consul port, so the line consul-endpoints lacks them.\n", stderr);
+  if (!arguments.services.empty())
+    std::fputs("Services appear in DNS if the cluster is from `init --dns`. To add DNS: docs/guide/discovery.md\n",
+               stderr);
   return PrintProfile(
-      client::FormatProfile({endpoints, space}, created.secret(), created.certificate(), created.ca_certificate()));
+      client::FormatProfile(profile, created.secret(), created.certificate(), created.ca_certificate()));
 }
 
 Status List(const CredentialsArguments& arguments, client::EtcdClient& client) {
@@ -258,6 +312,10 @@ void AddCredentials(CLI::App& app, Action* action) {
       ->required();
   create->add_option("--prefix", arguments->prefixes, "let it use the keys and locks with this prefix; may be repeated")
       ->allow_extra_args(false);
+  create
+      ->add_option("--service", arguments->services,
+                   "let it register instances of this service, and look up all services; may be repeated")
+      ->allow_extra_args(false);
   create->add_flag("--all-keys", arguments->all_keys, "let it use all keys and locks of the space");
   create->add_flag("--read-only", arguments->read_only, "let it only read and watch those keys");
   create->add_flag("--zookeeper", arguments->for_zookeeper, "let it connect to the space's ZooKeeper port");
@@ -268,6 +326,7 @@ void AddCredentials(CLI::App& app, Action* action) {
       "naming rights, hand it out, and revoke the old one by its id.\n"
       "Examples:\n"
       "  quorate credentials create shop --prefix shop/ >shop.profile\n"
+      "  quorate credentials create web --service web >web.profile\n"
       "  quorate credentials create backup-host --backups >backups.profile");
   add("list", "List the credentials of clients and nodes, and the join tokens.", setup::List);
   add("revoke", "Withdraw credentials on all nodes, and cut off their connections.", setup::Revoke)

@@ -35,6 +35,7 @@ struct InitArguments {
   bool makes_new_ca = false;
   bool serves_zookeeper = false;
   bool serves_consul = false;
+  bool serves_dns = false;
 };
 
 Result<server::CertificateAuthority> ChooseCa(const InitArguments& arguments) {
@@ -128,10 +129,10 @@ Status FoundCluster(const InitArguments& arguments, const NodePlan& plan, const 
 
 Status CheckIsRepetition(const InitArguments& arguments, const NodePlan& plan, const server::ServeFlags& existing,
                          const NodeSetup& setup) {
-  const bool is_same = existing.advertise_peer == plan.peer().ToString() &&
-                       (arguments.name.empty() || existing.name == plan.name) &&
-                       (!plan.serves_zookeeper || !existing.zookeeper.empty()) &&
-                       (!plan.serves_consul || !existing.listen_consul.empty());
+  const bool is_same =
+      existing.advertise_peer == plan.peer().ToString() && (arguments.name.empty() || existing.name == plan.name) &&
+      (!plan.serves_zookeeper || !existing.zookeeper.empty()) &&
+      (!plan.serves_consul || !existing.listen_consul.empty()) && (!plan.serves_dns || !existing.listen_dns.empty());
   if (!is_same) {
     return Status::FailedPrecondition("this machine is already the node " + existing.name +
                                       ", with other settings. To change them, edit " + setup.settings_file().string());
@@ -162,7 +163,8 @@ Status Init(const InitArguments& arguments) {
   plan.cluster_token = Hex(env::OsRandom().Next());
   if (!arguments.backup.empty()) plan.backup = std::filesystem::absolute(arguments.backup);
   plan.serves_zookeeper = arguments.serves_zookeeper;
-  plan.serves_consul = arguments.serves_consul;
+  plan.serves_consul = arguments.serves_consul || arguments.serves_dns;
+  plan.serves_dns = arguments.serves_dns;
 
   ASSIGN_OR_RETURN(const std::unique_ptr<NodeSetup> setup, NodeSetup::Open(arguments.directory));
   const std::optional<server::ServeFlags> existing = setup->ExistingNode();
@@ -175,6 +177,11 @@ Status Init(const InitArguments& arguments) {
   node.reset();
   ASSIGN_OR_RETURN(const bool is_running, setup->Start());
   if (is_running) PrintLine("The node serves on https://" + plan.client.ToString() + ".");
+  if (plan.serves_dns) {
+    PrintLine("Anyone who reaches a node's DNS port can look up all services.");
+  } else if (plan.serves_consul && (!existing || existing->listen_dns.empty())) {
+    PrintLine("DNS is off, because there was no --dns. To add it: docs/guide/discovery.md");
+  }
   PrintLine("Within an hour, run this on two more machines:\n  " + join);
   setup->Finish();
   return Status::Ok();
@@ -193,7 +200,11 @@ void AddInit(CLI::App& app, Action* action) {
   init->add_option("--dir", arguments->directory,
                    "directory for the node's settings and files (default: the package's, or else quorate.node)");
   init->add_flag("--zookeeper", arguments->serves_zookeeper, "also serve ZooKeeper's clients, with TLS on port 2281");
-  init->add_flag("--consul", arguments->serves_consul, "also serve Consul's clients, with TLS and ACLs on port 8501");
+  init->add_flag("--consul", arguments->serves_consul,
+                 "also serve service discovery and Consul's clients, with TLS and ACLs on port 8501");
+  init->add_flag(
+      "--dns", arguments->serves_dns,
+      "also answer DNS on port 8600, where anyone who reaches it can look up all services; implies --consul");
   init->add_option("--recovery-file", arguments->recovery_file,
                    "file to write the CA's key to; with --backup, the file to read it from")
       ->capture_default_str();
@@ -206,7 +217,7 @@ void AddInit(CLI::App& app, Action* action) {
       "With the package and systemd, it starts the service. Otherwise it prints the\n"
       "command that serves. It is safe to repeat, and never replaces a store that has\n"
       "been written to. Clients use PORT, by default 2379, and peers the next one.\n"
-      "With another PORT, the ports of ZooKeeper and Consul follow those two.\n"
+      "With another PORT, the ports of ZooKeeper, Consul and DNS follow those two.\n"
       "Examples:\n"
       "  quorate init 10.0.0.1\n"
       "  quorate init 10.0.0.1 --backup backups --recovery-file quorate-recovery.pem");

@@ -86,7 +86,8 @@ Status Enroll(const JoinToken& token, NodePlan plan, const NodeSetup& setup) {
 
   plan.cluster_token = welcome.cluster_token();
   plan.serves_zookeeper = welcome.serves_zookeeper();
-  plan.serves_consul = welcome.serves_consul();
+  plan.serves_consul = welcome.serves_consul() || welcome.serves_dns();
+  plan.serves_dns = welcome.serves_dns();
   for (const std::string& url : welcome.peer_urls()) {
     ASSIGN_OR_RETURN(const env::HostPort peer, server::ParseAddress(url));
     plan.peers += (plan.peers.empty() ? "" : ",") + peer.ToString();

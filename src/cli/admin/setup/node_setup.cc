@@ -49,6 +49,10 @@ env::HostPort ConsulPortOf(const NodePlan& plan) {
   return plan.client.port == kClientPort ? env::HostPort{plan.client.host, 8501} : PortAfter(plan, 3);
 }
 
+env::HostPort DnsPortOf(const NodePlan& plan) {
+  return plan.client.port == kClientPort ? env::HostPort{plan.client.host, 8600} : PortAfter(plan, 4);
+}
+
 Status FileError(const std::string& action, const fs::path& path, const std::error_code& error) {
   return error ? Status::FailedPrecondition("cannot " + action + " " + path.string() + ": " + error.message())
                : Status();
@@ -224,6 +228,7 @@ Status NodeSetup::CheckIsFree(const NodePlan& plan) const {
   if (running == stores.end()) ports.push_back(plan.client);  // A running server frees that port when it stops.
   if (plan.serves_zookeeper) ports.push_back(ZooKeeperPortOf(plan));
   if (plan.serves_consul) ports.push_back(ConsulPortOf(plan));
+  if (plan.serves_dns) ports.push_back(DnsPortOf(plan));
   for (const env::HostPort& port : ports) {
     if (server::CanListen(port)) continue;
     return Status::FailedPrecondition("cannot listen on " + port.ToString() +
@@ -291,6 +296,11 @@ Settings NodeSetup::SettingsOf(const NodePlan& plan) const {
   if (plan.serves_consul) {
     flags.listen_consul = ConsulPortOf(plan).ToString();
     flags.consul = "acl.enabled=true,acl.default_policy=deny";
+  }
+  if (plan.serves_dns) {
+    flags.listen_dns = DnsPortOf(plan).ToString();
+    flags.allow_anonymous_dns = "true";
+    flags.consul += ",acl.public_dns=true";
   }
 
   const server::ServeFlags defaults;

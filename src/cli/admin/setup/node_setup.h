@@ -39,6 +39,7 @@ struct NodePlan {
   std::string backup = {};  // The absolute path of the backup that is restored, if any.
   bool serves_zookeeper = false;
   bool serves_consul = false;
+  bool serves_dns = false;  // Requires `serves_consul`.
 
   env::HostPort peer() const;
 };

@@ -9,6 +9,7 @@
 #include "base/quantities.h"
 #include "base/sha256.h"
 #include "base/time_units.h"
+#include "coord/consul/credential_token.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/policy_templates.h"
 
@@ -285,6 +286,8 @@ Status ChooseId(const Call& call, const std::string& field, std::string* id) {
   if (!IsUuid(*id)) return Error("Invalid Token: " + field + " is not a valid UUID");
   if (call.store().Find<Token>(Lower(*id)) != nullptr || !call.store().Lookup<Token>(By::kName, *id).empty())
     return Error("Invalid Token: " + field + " is already in use");
+  if (field == "AccessorID" && CredentialOfToken(Lower(*id)))
+    return Error("Invalid Token: this AccessorID is reserved for `quorate credentials`");
   return id->starts_with(kReservedIds)
              ? Error("Invalid Token: UUIDs with the prefix " + Quote(kReservedIds) + " are reserved")
              : Status();
@@ -381,8 +384,14 @@ Status Bootstrap(Call& call) {
     return Denied("ACL bootstrap no longer allowed (reset index: " +
                   std::to_string(note == nullptr ? 0 : note->create_index) + ")");
   };
-  if (call.store().Find<Note>(kBootstrapNote) != nullptr || call.store().count<Token>() > 1)
-    return kRefusal(call.store());
+  if (call.store().Find<Note>(kBootstrapNote) != nullptr) return kRefusal(call.store());
+  std::size_t credential_tokens = 0;
+  for ([[maybe_unused]] const Token& token : call.store().All<Token>(kCredentialTokenPrefix)) ++credential_tokens;
+  if (call.store().count<Token>() - credential_tokens > 1) return kRefusal(call.store());
+  // The token of a service passes --require-auth, but must not lead to the management token.
+  if (credential_tokens != 0 && !call.request.from_administrator)
+    return Denied("only the certificate of root may bootstrap the ACLs");
+
   Input in(call.request.BodyOrEmptyObject());
   Token token{.secret = in["BootstrapSecret"].Text(),
               .description = "Bootstrap Token (Global Management)",
