@@ -7,6 +7,7 @@ It lies here rather than in bench/, because it runs the drivers of the conforman
 """
 import contextlib
 import datetime
+import itertools
 import pathlib
 import statistics
 import sys
@@ -17,7 +18,7 @@ from harness.bench import servers
 from harness.consul.servers import Quorate
 
 NAMES = {"go": "Go", "java": "Java", "python": "Python"}
-ROUNDS, WARMUP_ROUNDS, HOUR = 30, 30, 3600
+ROUNDS, WARMUP_ROUNDS, HOUR = 20, 20, 3600
 SETTLE_SECONDS = 0.08  # A follower pauses for 50 ms after each answer.
 HELD_TTL = 9
 
@@ -42,7 +43,7 @@ def median_ms(action, undo):
     return statistics.median(times[WARMUP_ROUNDS:])
 
 
-def measure(start, name, count):
+def measure(server, start, name, count):
     """Returns the figures of one library for a service that has `count` instances, including the one that comes and goes."""
     def register(driver, ttl=HOUR):
         driver("register-service", name, 80, ttl, "-", "blue", "zone=a")
@@ -61,9 +62,10 @@ def measure(start, name, count):
         watcher.event()
         time.sleep(SETTLE_SECONDS)
 
-    holder, owner, watcher = start(), start(), start()
-    for _ in range(count - 1):
-        register(holder)
+    with server.connect() as connection:
+        for number in range(count - 1):
+            connection.call("PUT", f"quorate/instance/{name}/{number:016x}", {"Port": 80, "Tags": ["blue"], "Meta": {"zone": "a"}, "TTL": "1h"}).good
+    owner, watcher = start(), start()
     figures = {"register": median_ms(lambda: register(owner), lambda: owner("close-service"))}
 
     register(owner)
@@ -71,7 +73,12 @@ def measure(start, name, count):
     follow()
     remove_and_hear()
     figures["register, until a follower has the list"] = median_ms(register_and_hear, remove_and_hear)
-    holder("close")
+    before = cpu_ms(watcher)
+    for _ in range(ROUNDS):
+        register_and_hear()
+        remove_and_hear()
+    figures["the follower's CPU time for a change"] = (cpu_ms(watcher) - before) / (2 * ROUNDS)
+    watcher("close")
 
     renewer = start()
     for _ in range(count):
@@ -93,19 +100,19 @@ def rows(cluster, count):
                 driver = Driver(command_of(language, for_test=False), cluster.endpoints, consul_endpoints=cluster.members[0].address)
                 drivers.callback(driver.kill)
                 return driver
-            columns.append(measure(start, f"{language}-{count}", count))
+            columns.append(measure(cluster.members[0], start, f"{language}-{count}", count))
     for what in columns[0]:
         yield f"| {count:,} | {what} | " + " | ".join(f"{figures[what]:.1f}" for figures in columns) + " |"
 
 
 def main():
     with Quorate(1) as cluster:
-        lines = [
+        heading = [
             f"Measured {datetime.date.today()} at commit {servers.commit()} with `tests/conformance/service_times.py`: medians of {ROUNDS} rounds. "
             f"{servers.machine()}.", "",
-            "| instances | milliseconds | " + " | ".join(NAMES.values()) + " |", "|---" * (2 + len(NAMES)) + "|",
-            *(row for count in (1, 1000) for row in rows(cluster, count))]
-    servers.publish("tests/conformance/service_times.py", "library services", lines, write=sys.argv[1:] != ["--no-write"])
+            "| instances | milliseconds | " + " | ".join(NAMES.values()) + " |", "|---" * (2 + len(NAMES)) + "|"]
+        lines = itertools.chain(heading, rows(cluster, 1), rows(cluster, 1000))
+        servers.publish("tests/conformance/service_times.py", "library services", lines, write=sys.argv[1:] != ["--no-write"])
 
 
 if __name__ == "__main__":

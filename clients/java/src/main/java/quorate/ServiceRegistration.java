@@ -44,7 +44,8 @@ public final class ServiceRegistration extends Recipe {
 
     renewedAt = renewal.sentAt;
     setWorking();
-    lifetime.sleep(renewedAt + ttl / 3 - BootClock.nanos());
+    long due = renewedAt + ttl / 3;
+    cluster.workers.waitUntil(() -> lifetime.isCancelled() || BootClock.nanos() >= due);
   }
 
   @Override

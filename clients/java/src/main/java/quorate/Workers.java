@@ -8,6 +8,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /**
  * Owns the threads of one client. One of them keeps time by running the registered ticks, which
@@ -56,6 +57,22 @@ final class Workers implements Executor {
 
   void removeTick(Runnable tick) {
     ticks.remove(tick);
+  }
+
+  /**
+   * Blocks until the timer finds the condition true, and ignores interrupts. A {@link Limit} would
+   * wake the calling thread twenty times a second, which is too often if many threads wait.
+   */
+  void waitUntil(BooleanSupplier condition) {
+    CompletableFuture<Void> met = new CompletableFuture<>();
+    Runnable tick = () -> {
+      if (condition.getAsBoolean()) {
+        met.complete(null);
+      }
+    };
+    addTick(tick);
+    met.join();
+    removeTick(tick);
   }
 
   /** Ends each thread as soon as it is idle. The wait is short, because a listener may be stuck. */
