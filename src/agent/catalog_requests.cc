@@ -3,8 +3,8 @@
 #include <tuple>
 
 #include "agent/local_change.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/format.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::cli::consul {

@@ -6,10 +6,10 @@
 #include <memory>
 #include <utility>
 
-#include "frontend/consul/format.h"
 #include "frontend/consul/input.h"
 #include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/filter.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::cli::consul {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "base/quantities.h"
 #include "coord/consul/records.h"
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 #include "toolkit/go_text.h"
 
 namespace quorate::cli::consul {

@@ -6,7 +6,7 @@
 #include "cli/consul_compat/command.h"
 #include "env/posix/host_port.h"
 #include "frontend/consul/input.h"
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 #include "toolkit/output.h"
 #include "toolkit/table.h"
 

@@ -25,7 +25,7 @@ const absl::flat_hash_map<std::string_view, Routes>& RoutesByPath() {
     for (const Routes& routes :
          {KvRoutes(), TxnRoutes(), SessionRoutes(), CatalogRoutes(), AgentRoutes(), LivenessRoutes(), ClusterRoutes(),
           CoordinateRoutes(), EventRoutes(), QueryRoutes(), AclRoutes(), AuthMethodRoutes(), LoginRoutes(),
-          TemplatedPolicyRoutes(), LegacyAclRoutes(), SnapshotRoutes()}) {
+          TemplatedPolicyRoutes(), LegacyAclRoutes(), SnapshotRoutes(), InstanceRoutes(), OverviewRoutes()}) {
       for (const Route& route : routes) by_path[route.path].push_back(route);
     }
     return by_path;
@@ -103,6 +103,7 @@ void Api::Tick() {
   } else if (isolated() && !std::exchange(isolation_notified_, true)) {
     blocking_queries_.WakeAll();
   }
+  shared_answers_.DropOldAnswers(group_.clock.MonotonicNs());
   if (group_.requests != nullptr) group_.requests->watches = static_cast<std::int64_t>(blocked_count());
   group_.After(registrar_.registered() ? kTickNs : kStartupTickNs, [this] { Tick(); });
 }

@@ -20,7 +20,7 @@
 #include "frontend/consul/renewal_batcher.h"
 #include "frontend/consul/request.h"
 #include "frontend/consul/rights.h"
-#include "frontend/consul/sharing/shared_answers.h"
+#include "frontend/consul/shared_answers.h"
 #include "frontend/consul/telemetry.h"
 #include "net/http/http_server.h"
 

@@ -79,7 +79,7 @@ void Call::Start(const Status& parse_status, bool cache_hit) {
   cache_hit_ = cache_hit;
   requests::Request* const described = description();
   if (described != nullptr) {
-    described->Describe(requests::Protocol::kConsul, route_.path, RequestTraitsOf(route_, request),
+    described->Describe(requests::Protocol::kConsul, route_.path, RequestTraitsOf(route_, request, store()),
                         api.group().requests);
     described->method = route_.method;
     if (HasPublicName(route_)) described->SetKey(request.name);

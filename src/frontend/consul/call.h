@@ -109,7 +109,7 @@ class Call final : public std::enable_shared_from_this<Call>, private BlockingQu
     });
   }
 
-  // Implements a blocking query for a list that callers share (sharing/shared_answers.h). If there is no answer to
+  // Implements a blocking query for a list that callers share (shared_answers.h). If there is no answer to
   // share, it calls `gather`, and runs the Renderer that results. `gather` must not use the call's rights or token, and
   // may read only records whose change touches one of `topics`, and the coordinates for ?near.
   using Gather = std::function<Renderer(VisibilityRecorder&)>;

@@ -378,6 +378,7 @@ TEST_F(ConsulCostTest, EveryRouteCostIsLinearInRequestAndDataSize) {
       // Otherwise the request that fills the write buffer would pay for the rows of earlier ones.
       server.member.machine->FlushAll([](const Status& status) { EXPECT_TRUE(status.ok()); });
       server.RunUntilIdle();
+      server.api.shared_answers() = {};  // A repeated measurement must render its list again.
       net::HttpResponse response;
       const Cost cost =
           MeasureCost([&] { response = server.RoundTrip(route_case.line, route_case.body, route_case.token); });

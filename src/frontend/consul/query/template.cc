@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 #include "frontend/consul/text_util.h"
 
 namespace quorate::frontend::consul {

@@ -6,7 +6,7 @@
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "base/sha256.h"
-#include "frontend/consul/format.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -6,10 +6,10 @@
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/agent_responses.h"
 #include "frontend/consul/routes/filter.h"
+#include "frontend/consul/routes/format.h"
 #include "net/ip_address.h"
 
 namespace quorate::frontend::consul {
@@ -218,29 +218,28 @@ bool IsListed(const Rights& rights, const Check& check) {
   return !IsBuiltin(check) && rights.CanSeeIgnoringNode(check);
 }
 
-// A service, or a check together with the service whose tags it shows.
-using Listing = std::pair<const Service*, const Check*>;
-
-Listing ListingOf(const Store&, const Service& service) {
-  return {&service, nullptr};
+FilterItem ListingOf(const Store&, const Service& service) {
+  return {.service = &service};
 }
-Listing ListingOf(const Store& store, const Check& check) {
-  return {LinkedService(store, check), &check};
+FilterItem ListingOf(const Store& store, const Check& check) {
+  return {.service = LinkedService(store, check), .check = &check};
 }
 
-void WriteListing(Output& out, const Listing& listing) {
-  const auto [service, check] = listing;
-  check == nullptr ? WriteAgentJson(out, *service) : WriteAgentJson(out, *check, service);
+void WriteListing(Output& out, const FilterItem& listing) {
+  if (listing.check == nullptr) {
+    WriteAgentJson(out, *listing.service);
+  } else {
+    WriteAgentJson(out, *listing.check, listing.service);
+  }
 }
 
 template <class Record>
-Status ListOnAgent(Call& call, const Record& schema_sample) {
-  const Result<Filter> filter =
-      Filter::Create(call.request["filter"], ListingOf(call.store(), schema_sample), WriteListing);
+Status ListOnAgent(Call& call, const FilterSchema& schema) {
+  const Result<Filter> filter = Filter::Create(call.request["filter"], schema);
   if (!filter.ok()) return filter.status();
   if (!call.rights().CanReadAny(Resource::kService) && !call.rights().CanReadAny(Resource::kNode))
     return call.SendJson("{}");
-  std::vector<std::pair<std::string_view, Listing>> items;
+  std::vector<std::pair<std::string_view, FilterItem>> items;
   for (const Record& record : call.store().Lookup<Record>(By::kNode, Lower(call.node()))) {
     if (IsListed(call.rights(), record)) items.emplace_back(record.id, ListingOf(call.store(), record));
   }
@@ -248,7 +247,7 @@ Status ListOnAgent(Call& call, const Record& schema_sample) {
     RETURN_IF_ERROR(filter.Prepare(out));
     out.Object();
     for (const auto& [id, listing] : items) {
-      if (!out.full() && filter.Matches(listing, WriteListing, out)) WriteListing(out.Key(id), listing);
+      if (!out.full() && filter.Matches(listing, out)) WriteListing(out.Key(id), listing);
     }
     return Status();
   };
@@ -373,10 +372,9 @@ Routes AgentRoutes() {
       {"PUT", "/v1/agent/check/warn/", ReportAs<kWarning>, Route::kBlindWrite},
       {"PUT", "/v1/agent/check/fail/", ReportAs<kCritical>, Route::kBlindWrite},
       {"PUT", "/v1/agent/check/update/", UpdateCheck, Route::kBlindWrite},
-      {"GET", "/v1/agent/services", [](Call& call) { return ListOnAgent(call, *SchemaSample().service); },
+      {"GET", "/v1/agent/services", [](Call& call) { return ListOnAgent<Service>(call, ServiceSchema()); },
        Route::kLocal},
-      {"GET", "/v1/agent/checks", [](Call& call) { return ListOnAgent(call, *SchemaSample().checks[0]); },
-       Route::kLocal},
+      {"GET", "/v1/agent/checks", [](Call& call) { return ListOnAgent<Check>(call, CheckSchema()); }, Route::kLocal},
       {"GET", "/v1/agent/service/", GetAgentService, Route::kLocal},
       {"GET", "/v1/agent/health/service/id/", HealthById, Route::kLocal, "Bad request: Missing serviceID"},
       {"GET", "/v1/agent/health/service/name/", HealthByName, Route::kLocal, "Bad request: Missing service Name"},

@@ -6,10 +6,10 @@
 
 #include "coord/consul/check_tags.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/coordinates.h"
 #include "frontend/consul/routes/filter.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -3,7 +3,7 @@
 #include <charconv>
 
 #include "frontend/consul/call.h"
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "frontend/consul/lexer.h"
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 #include "frontend/consul/text_util.h"
 #include "frontend/json/scanner.h"
 

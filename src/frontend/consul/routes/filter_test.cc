@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "frontend/consul/format.h"
 #include "frontend/consul/input.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

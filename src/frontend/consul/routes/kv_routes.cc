@@ -8,7 +8,7 @@
 #include "base/limits/sliced_task.h"
 #include "coord/backend.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/format.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 #include "frontend/consul/routes/catalog_testing.h"
 
 namespace quorate::frontend::consul {

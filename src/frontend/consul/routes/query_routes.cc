@@ -1,8 +1,8 @@
 // Handlers for /v1/query.
 #include "frontend/consul/call.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
 #include "frontend/consul/routes/coordinates.h"
+#include "frontend/consul/routes/format.h"
 #include "frontend/consul/routes/prepared_query.h"
 
 namespace quorate::frontend::consul {

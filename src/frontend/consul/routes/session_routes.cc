@@ -3,8 +3,8 @@
 #include "base/time_units.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/description.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -5,8 +5,8 @@
 #include "coord/consul/check_tags.h"
 #include "coord/consul/result_collector.h"
 #include "frontend/consul/call.h"
-#include "frontend/consul/format.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/format.h"
 
 namespace quorate::frontend::consul {
 namespace {

@@ -1,4 +1,4 @@
-#include "frontend/consul/sharing/shared_answers.h"
+#include "frontend/consul/shared_answers.h"
 
 #include <algorithm>
 #include <utility>

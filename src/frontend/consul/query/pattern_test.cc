@@ -1,4 +1,4 @@
-#include "frontend/consul/pattern.h"
+#include "frontend/consul/query/pattern.h"
 
 #include <gtest/gtest.h>
 

@@ -22,7 +22,7 @@
 #include <vector>
 
 #include "frontend/consul/request.h"
-#include "frontend/consul/sharing/visibility.h"
+#include "frontend/consul/visibility.h"
 #include "net/http/http_server.h"
 
 namespace quorate::frontend::consul {

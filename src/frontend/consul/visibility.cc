@@ -1,4 +1,4 @@
-#include "frontend/consul/sharing/visibility.h"
+#include "frontend/consul/visibility.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "frontend/consul/format.h"
+#include "frontend/consul/routes/format.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "frontend/consul/format.h"
+#include "frontend/consul/routes/format.h"
 
 #include "base/quantities.h"
 #include "coord/consul/check_tags.h"
