@@ -45,8 +45,12 @@ struct Reactor::State : std::enable_shared_from_this<Reactor::State> {
 
   void PostBulk() {
     boost::asio::post(context, [self = shared_from_this()] {
-      const std::shared_ptr<Flushable> who = std::move(self->bulk.front());
+      std::shared_ptr<Flushable> who = std::move(self->bulk.front());
       self->bulk.pop_front();
+      if (who == nullptr) {
+        who = std::move(self->handshakes.back());
+        self->handshakes.pop_back();
+      }
       who->bulk_queued_ = false;
       who->FlushNow();
       self->sends.Finish();
@@ -75,7 +79,8 @@ struct Reactor::State : std::enable_shared_from_this<Reactor::State> {
   bool flush_posted = false;
   std::vector<std::shared_ptr<Flushable>> to_flush;
   std::vector<std::shared_ptr<Flushable>> flushing;
-  std::deque<std::shared_ptr<Flushable>> bulk;
+  std::deque<std::shared_ptr<Flushable>> bulk;  // A null entry is a turn for the last of `handshakes`.
+  std::vector<std::shared_ptr<Flushable>> handshakes;
   bool bulk_posted = false;
   SendBatch sends;
   std::vector<char> read_buffer;
@@ -110,6 +115,13 @@ void Reactor::QueueBulk(std::shared_ptr<Flushable> who) {
   if (who->bulk_queued_) return;
   who->bulk_queued_ = true;
   state_->bulk.push_back(std::move(who));
+  if (!std::exchange(state_->bulk_posted, true)) state_->PostBulk();
+}
+
+void Reactor::QueueHandshake(std::shared_ptr<Flushable> who) {
+  if (std::exchange(who->bulk_queued_, true)) return;
+  state_->handshakes.push_back(std::move(who));
+  state_->bulk.emplace_back();
   if (!std::exchange(state_->bulk_posted, true)) state_->PostBulk();
 }
 

@@ -64,6 +64,9 @@ class Reactor {
   // For who has more to write than one write should take: flushed in a later turn, one of these to a turn, so that
   // everybody else waits for one large write at most.
   void QueueBulk(std::shared_ptr<Flushable> who);
+  // Like QueueBulk, for a step of a TLS handshake, but the newest step runs first. If thousands of clients reconnect at
+  // once, the oldest have given up by their turn. Serving those first would finish no handshake in time.
+  void QueueHandshake(std::shared_ptr<Flushable> who);
   // From FlushNow only: a write that may leave in one system call with those of others.
   void Send(std::shared_ptr<Flushable> who, Stream& stream, std::string_view bytes);
   void Arm(Timer& timer, std::uint64_t due_ns);

@@ -40,6 +40,21 @@ TEST(ReactorTest, LargeWritesComeOneToATurnSoThatOthersWaitForOneAtMost) {
   EXPECT_THAT(order, ::testing::ElementsAre("a", "small", "b", "small", "c", "small"));
 }
 
+TEST(ReactorTest, NewestHandshakeRunsFirstAndLargeWritesKeepTheirTurns) {
+  boost::asio::io_context context(1);
+  Reactor reactor(context);
+  std::vector<std::string> order;
+  const auto named = [&order](const char* name) {
+    return std::make_shared<Named>([&order, name] { order.emplace_back(name); });
+  };
+  reactor.QueueHandshake(named("old"));
+  reactor.QueueBulk(named("write"));
+  reactor.QueueHandshake(named("newer"));
+  reactor.QueueHandshake(named("newest"));
+  context.run();
+  EXPECT_THAT(order, ::testing::ElementsAre("newest", "write", "newer", "old"));
+}
+
 TEST(ReactorTest, WhoHasMoreToWriteGoesBehindTheOthers) {
   boost::asio::io_context context(1);
   Reactor reactor(context);

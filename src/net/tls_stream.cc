@@ -186,7 +186,7 @@ class TlsStream::Impl final : public StreamEvents, public Flushable, public std:
 
   // A step of a handshake can take milliseconds, so each turn of the loop runs only one.
   void Shake() {
-    if (!over()) reactor_->QueueBulk(shared_from_this());
+    if (!over()) reactor_->QueueHandshake(shared_from_this());
   }
 
   void FlushNow() override {

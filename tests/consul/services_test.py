@@ -193,7 +193,7 @@ def rotation_keeps_the_services_and_revocation_ends_the_token():
     wait_for("the revocation", lambda: new.is_refused(new.addresses[0]))
     assert Application(cluster, "shop").may_register("till")
 
-    assert Application(cluster, "root").lines.keys() == {"endpoints", "consul-endpoints"}
+    assert Application(cluster, "root").lines.keys() == {"endpoints"}
     assert Application(cluster, "keys", "--prefix", "k/").lines.keys() == {"endpoints"}
 
 

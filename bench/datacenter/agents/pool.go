@@ -248,7 +248,11 @@ func (p *pool) failOver(failed *attempt, cause error) int {
 	}
 	count("failover: " + cause.Error())
 
-	next := (failed.server + 1) % len(config.Servers)
+	step := 1
+	if p.number/len(config.Servers)%2 == 1 { // For half of the agents, the ring runs backwards.
+		step = len(config.Servers) - 1
+	}
+	next := (failed.server + step) % len(config.Servers)
 	if failed.server == p.current {
 		p.current = next
 		p.abortPending(failed.server)

@@ -18,6 +18,7 @@ constexpr std::uint64_t kAdmin = 32;
 constexpr std::uint64_t kClientsMin = 16;
 constexpr int kKeyspaceFilesMin = 32;
 constexpr std::uint64_t kKeyspaceFilesMax = 8'192;
+constexpr std::uint64_t kAgentConnectionsMax = 131'072;  // Each agent needs two, and one more for each further watch.
 
 }  // namespace
 
@@ -28,7 +29,9 @@ DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges) {
   const std::uint64_t left = limit > taken + kClientsMin ? limit - taken : kClientsMin;
   const std::uint64_t clients = std::min<std::uint64_t>(left, net::ServerLimits{}.max_connections);
   // A large keyspace has thousands of files, and reopening one costs more than reading from it. It gets the surplus.
-  return {clients, kAdmin, static_cast<int>(std::min(keyspace + left - clients, kKeyspaceFilesMax))};
+  const std::uint64_t surplus = keyspace + left - clients;
+  const std::uint64_t files = std::min(surplus, kKeyspaceFilesMax);
+  return {clients, kAdmin, static_cast<int>(files), std::min(surplus - files, kAgentConnectionsMax)};
 }
 
 std::uint64_t RaiseDescriptorLimit() {

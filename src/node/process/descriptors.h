@@ -14,6 +14,7 @@ struct DescriptorPlan {
   std::size_t client_connections = 0;
   std::size_t admin_connections = 0;
   int keyspace_files = 0;
+  std::size_t agent_connections = 0;  // What a high limit leaves for Consul's port, beyond its share of the clients.
 };
 
 // REQUIRES limit > 0.

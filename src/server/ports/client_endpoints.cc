@@ -311,9 +311,15 @@ Status ClientEndpoints::OpenConsul() {
     services.SetDefaultAgentMonitor(&*agent_monitor_);
     return Status::Ok();
   }
-  consul::Port::Context context{config_,  deps_->host,         *backend_,
-                                reactor_, executor_,           clock_,
-                                random_,  ConsulDescriptors(), NewCounters(ClientProtocol::kConsul)};
+  consul::Port::Context context{config_,
+                                deps_->host,
+                                *backend_,
+                                reactor_,
+                                executor_,
+                                clock_,
+                                random_,
+                                ConsulDescriptors() + descriptors_.agent_connections,
+                                NewCounters(ClientProtocol::kConsul)};
   context.send_heartbeats = send_heartbeats;
   context.transfer_leadership = std::bind_front(&SpaceServices::TransferLeadership, &services);
   ASSIGN_OR_RETURN(consul_, consul::Port::Open(context));

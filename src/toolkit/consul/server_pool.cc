@@ -172,9 +172,12 @@ void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   pending_.extract(id).mapped().done(std::move(reply));
 }
 
+// For half of the agents the ring runs backwards, so the agents of a dead server do not all move to the same one.
 ServerPool::Server ServerPool::NextServer(const Server& server) const {
-  auto next = std::ranges::find(servers_, server);
-  return next == servers_.end() || ++next == servers_.end() ? servers_.front() : *next;
+  const auto position = static_cast<std::size_t>(std::ranges::find(servers_, server) - servers_.begin());
+  if (position == servers_.size()) return servers_.front();
+  const bool runs_backwards = !node_.empty() && StableHash(node_, /*seed=*/1) % 2 == 1;
+  return servers_[(position + (runs_backwards ? servers_.size() - 1 : 1)) % servers_.size()];
 }
 
 void ServerPool::FailOver(const Server& server, Id cause) {

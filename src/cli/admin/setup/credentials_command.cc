@@ -241,7 +241,7 @@ Status Create(const CredentialsArguments& arguments, client::EtcdClient& client)
     std::fputs("The profile has only one endpoint. If more nodes join, add them to it.\n", stderr);
 
   client::Profile profile{.endpoints = endpoints, .space = space, .consul_token = created.consul_token()};
-  if (is_root || !profile.consul_token.empty()) {
+  if (!profile.consul_token.empty()) {  // Without a token, a library would follow empty lists.
     for (const std::string& url : created.consul_urls())
       profile.consul_endpoints.append(profile.consul_endpoints.empty() ? "" : ",").append(url);
   }

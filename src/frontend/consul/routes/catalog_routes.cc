@@ -1,7 +1,9 @@
 // Handlers for /v1/catalog and /v1/health.
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
-#include <map>
 #include <optional>
+#include <ranges>
 #include <set>
 
 #include "coord/consul/check_tags.h"
@@ -279,13 +281,13 @@ Status ListChecksInState(Call& call) {
 }
 
 // Returns the services that the token may see, on the nodes that have the metadata of ?node-meta.
-std::vector<FilterItem> GatherServices(const Call& call, VisibilityRecorder& rights) {
+std::vector<FilterItem> GatherServices(const Call& call, bool reads_nodes, VisibilityRecorder& rights) {
   NodeFinder nodes(call);
   std::vector<FilterItem> items;
   const auto add = [&](const Store::Range<Service>& services) {
     for (const Service& service : services) {
-      const Node* node = nodes.Find(service.node);
-      if (node != nullptr && rights.CanSeeService(service.name)) items.push_back({node, &service});
+      const Node* node = reads_nodes ? nodes.Find(service.node) : nullptr;
+      if ((node != nullptr || !reads_nodes) && rights.CanSeeService(service.name)) items.push_back({node, &service});
     }
   };
   const Pairs meta = WantedMeta(call.request);
@@ -300,7 +302,7 @@ std::vector<FilterItem> GatherServices(const Call& call, VisibilityRecorder& rig
 Status WriteServiceNames(Output& out, const std::vector<FilterItem>& items, const Filter& filter) {
   constexpr std::uint64_t kWorkPerService = 32, kWorkPerTagByte = 4;
   RETURN_IF_ERROR(filter.Prepare(out));
-  std::map<std::string_view, std::set<std::string_view>> tags_by_name;
+  absl::flat_hash_map<std::string_view, std::set<std::string_view>> tags_by_name;
   for (const FilterItem& item : items) {
     const Service& service = *item.service;
     if (!out.ChargeWork(kWorkPerService + service.name.size() + kWorkPerTagByte * service.tags.bytes())) return {};
@@ -308,8 +310,15 @@ Status WriteServiceNames(Output& out, const std::vector<FilterItem>& items, cons
     std::set<std::string_view>& tags = tags_by_name[service.name];
     for (const std::string_view tag : service.tags) tags.insert(tag);
   }
+
+  auto names = std::ranges::to<std::vector>(std::views::keys(tags_by_name));
+  std::ranges::sort(names);
   out.Object();
-  for (const auto& [name, tags] : tags_by_name) out.Key(name).List({}, Strings(tags.begin(), tags.end()));
+  for (const std::string_view name : names) {
+    out.Key(name).Array();
+    for (const std::string_view tag : tags_by_name.at(name)) out.Text({}, tag);
+    out.End();
+  }
   return {};
 }
 
@@ -321,8 +330,9 @@ Status ListServiceNames(Call& call) {
   if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService))
     return call.BlockIfUnchanged(topics) ? Status() : call.SendJson("{}");
   return call.RespondWithSharedList(topics, filter.queue(), [&](VisibilityRecorder& rights) {
-    return
-        [items = GatherServices(call, rights), filter](Output& out) { return WriteServiceNames(out, items, filter); };
+    return [items = GatherServices(call, reads_nodes, rights), filter](Output& out) {
+      return WriteServiceNames(out, items, filter);
+    };
   });
 }
 

@@ -26,21 +26,18 @@ void SelectedChecks::OnChanged(const std::string& topic) {
   }
 }
 
-bool SelectedChecks::Refresh() {
-  const std::set<std::string> nodes = std::exchange(changed_nodes_, {});
+std::set<std::string> SelectedChecks::Refresh() {
+  const std::set<std::string> candidates = std::exchange(changed_nodes_, {});
+  std::set<std::string> nodes;
   if (std::exchange(all_changed_, false)) {
-    RefreshPrefix("");
-    return true;
+    RefreshPrefix("", &nodes);
+  } else {
+    for (const std::string& node : candidates) RefreshPrefix(coord::consul::NodeScopedKey(node, ""), &nodes);
   }
-
-  bool changed = false;
-  for (const std::string& node : nodes) {
-    if (RefreshPrefix(coord::consul::NodeScopedKey(node, ""))) changed = true;
-  }
-  return changed;
+  return nodes;
 }
 
-bool SelectedChecks::RefreshPrefix(const std::string& prefix) {
+void SelectedChecks::RefreshPrefix(const std::string& prefix, std::set<std::string>* nodes) {
   Indexes current;
   for (const coord::consul::Check& check : feed_.store().All<coord::consul::Check>(prefix)) {
     if (predicate_(check)) current.emplace_hint(current.end(), KeyOf(check), check.modify_index);
@@ -49,10 +46,14 @@ bool SelectedChecks::RefreshPrefix(const std::string& prefix) {
   const auto first = indexes_.lower_bound(prefix);
   const auto last =
       std::find_if(first, indexes_.end(), [&](const auto& entry) { return !entry.first.starts_with(prefix); });
-  if (std::equal(first, last, current.begin(), current.end())) return false;
+  // A restore may replace a check with another that has the same index.
+  if (!prefix.empty() && std::equal(first, last, current.begin(), current.end())) return;
+
+  const auto add_node = [nodes](const auto& entry) { nodes->insert(entry.first.substr(0, entry.first.find('\0'))); };
+  std::for_each(first, last, add_node);
+  std::ranges::for_each(current, add_node);
   indexes_.erase(first, last);
   indexes_.merge(current);
-  return true;
 }
 
 }  // namespace quorate::server::consul

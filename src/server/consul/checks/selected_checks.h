@@ -22,8 +22,9 @@ class SelectedChecks final : private coord::consul::ChangeListener {
   SelectedChecks& operator=(const SelectedChecks&) = delete;
   ~SelectedChecks() override;
 
-  // Catches up with the catalog. Returns true if a selected check has appeared, changed or disappeared.
-  bool Refresh();
+  // Catches up with the catalog. Returns the keys of the nodes on which a selected check may have appeared, changed or
+  // disappeared.
+  std::set<std::string> Refresh();
   // Returns the selected checks in key order. REQUIRES that no command has been applied since Refresh.
   auto checks() const {
     return std::views::keys(indexes_) | std::views::transform([this](const std::string& key) -> const auto& {
@@ -35,7 +36,7 @@ class SelectedChecks final : private coord::consul::ChangeListener {
   using Indexes = std::map<std::string, coord::consul::Index>;  // The modify index of each check, by key.
 
   void OnChanged(const std::string& topic) override;
-  bool RefreshPrefix(const std::string& prefix);
+  void RefreshPrefix(const std::string& prefix, std::set<std::string>* nodes);
 
   coord::consul::ChangeFeed& feed_;
   const Predicate predicate_;

@@ -14,19 +14,19 @@ TEST(SelectedChecksTest, FollowsTheCatalogAndReportsOnlyChangesOfSelectedChecks)
   SelectedChecks selected(fixture.member.machine->consul(), [](const Check& check) { return check.name == "wanted"; });
   const struct {
     Operation change;
-    bool is_reported;
+    std::set<std::string> nodes;
     std::string checks;
-  } steps[] = {{Op(Verb::kSet, Check{"A", "1", "other"}), true, "ab/1 "},  // The first refresh finds all checks.
-               {Op(Verb::kSet, Check{"ab", "2", "other"}), false, "ab/1 "},
-               {Op(Verb::kSet, Check{"A", "1", "wanted"}), true, "A/1 ab/1 "},
-               {Op(Verb::kSet, Check{"A", "1", "wanted", kWarning}), true, "A/1 ab/1 "},
-               {Op(Verb::kDelete, Node{"a"}), true, "ab/1 "},
-               {Op(Verb::kRaiseIndex, TopicMark{"", 1'000}), true, "ab/1 "},
-               {Op(Verb::kSet, Check{"ab", "1", "other"}), true, ""}};
+  } steps[] = {{Op(Verb::kSet, Check{"A", "1", "other"}), {"ab"}, "ab/1 "},  // The first refresh finds all checks.
+               {Op(Verb::kSet, Check{"ab", "2", "other"}), {}, "ab/1 "},
+               {Op(Verb::kSet, Check{"A", "1", "wanted"}), {"a"}, "A/1 ab/1 "},
+               {Op(Verb::kSet, Check{"A", "1", "wanted", kWarning}), {"a"}, "A/1 ab/1 "},
+               {Op(Verb::kDelete, Node{"a"}), {"a"}, "ab/1 "},
+               {Op(Verb::kRaiseIndex, TopicMark{"", 1'000}), {"ab"}, "ab/1 "},
+               {Op(Verb::kSet, Check{"ab", "1", "other"}), {"ab"}, ""}};
 
-  for (const auto& [change, is_reported, checks] : steps) {
+  for (const auto& [change, nodes, checks] : steps) {
     fixture.Apply({change});
-    EXPECT_EQ(selected.Refresh(), is_reported) << checks;
+    EXPECT_EQ(selected.Refresh(), nodes) << checks;
     std::string found;
     for (const Check& check : selected.checks()) found += check.node + "/" + check.id + " ";
     EXPECT_EQ(found, checks);

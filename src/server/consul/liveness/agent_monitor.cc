@@ -1,5 +1,7 @@
 #include "server/consul/liveness/agent_monitor.h"
 
+#include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/log.h"
@@ -15,6 +17,7 @@ using coord::consul::NodeScopedKey;
 constexpr std::uint64_t kAgentMonitorTickNs = 250 * kMillisecond;
 constexpr std::uint64_t kHeartbeatBatchNs = 50 * kMillisecond, kEmptyBatchIntervalNs = 2 * kSecond;
 constexpr std::size_t kFailuresPerWriteMax = 512;
+constexpr std::uint64_t kExcusedNsMax = 15 * kSecond;
 
 bool IsOfLiveAgent(const Check& check) {
   return frontend::consul::AgentTimeoutNs(check) != 0 && check.status != coord::consul::kCritical;
@@ -45,7 +48,8 @@ void AgentMonitor::Deliver(const std::string& node_key, Done done) {
 bool AgentMonitor::Receive(const coord::consul::Strings& node_keys) {
   if (!Leads()) return false;
   for (const std::string& key : node_keys) {
-    if (const auto agent = agents_.find(key); agent != agents_.end()) agent->second.silent_ns = 0;
+    const auto agent = agents_.find(key);
+    if (agent != agents_.end()) agent->second.silent_ns = agent->second.excused_ns = 0;
   }
   return true;
 }
@@ -68,9 +72,16 @@ void AgentMonitor::Tick() {
   FindLiveAgents();
   const std::uint64_t previous_term = std::exchange(term_, group_.view().term);
   const bool still_leads = Leads() && term_ == previous_term;
+  const bool many_are_late = AreManyLate();
   bool any_overdue = false;
   for (auto& [key, agent] : agents_) {
-    agent.silent_ns = still_leads ? agent.silent_ns + kAgentMonitorTickNs : 0;
+    if (!still_leads) {
+      agent.silent_ns = agent.excused_ns = 0;
+    } else if (many_are_late && agent.late() && agent.excused_ns < kExcusedNsMax) {
+      agent.excused_ns += kAgentMonitorTickNs;
+    } else {
+      agent.silent_ns += kAgentMonitorTickNs;
+    }
     any_overdue = any_overdue || agent.overdue();
   }
   since_batch_ns_ += kAgentMonitorTickNs;
@@ -84,14 +95,20 @@ void AgentMonitor::Tick() {
   });
 }
 
+bool AgentMonitor::AreManyLate() const {
+  constexpr std::size_t kManyAgentsMin = 50, kAgentsPerLateOne = 100;
+  const auto late = static_cast<std::size_t>(std::ranges::count_if(std::views::values(agents_), &LiveAgent::late));
+  return late >= std::max(kManyAgentsMin, agents_.size() / kAgentsPerLateOne);
+}
+
 void AgentMonitor::FindLiveAgents() {
-  if (!live_checks_.Refresh()) return;
-  std::map<std::string, LiveAgent> previous = std::exchange(agents_, {});
-  for (const Check& check : live_checks_.checks()) {
-    const std::uint64_t timeout_ns = frontend::consul::AgentTimeoutNs(check);
-    const std::string key = coord::consul::Lower(check.node);
-    const LiveAgent& before = previous[key];
-    agents_[key] = {check.modify_index, timeout_ns, before.check_index == check.modify_index ? before.silent_ns : 0};
+  for (const std::string& key : live_checks_.Refresh()) {
+    const Check* check = group_.store().Find<Check>(NodeScopedKey(key, kSerfHealth));
+    if (check == nullptr || !IsOfLiveAgent(*check)) {
+      agents_.erase(key);
+    } else if (LiveAgent& agent = agents_[key]; agent.check_index != check->modify_index) {
+      agent = {check->modify_index, frontend::consul::AgentTimeoutNs(*check)};
+    }
   }
 }
 

@@ -9,6 +9,8 @@
 //
 // Failure cases:
 //  - A new leader counts from zero, so each agent has its whole timeout to reach it.
+//  - If many agents are late at once, a server has probably failed, and the others are busy with the TLS handshakes
+//    of its agents. Up to 15 s of such a time do not count as an agent's silence.
 //  - Silence is counted in ticks, so a leader that was paused does not blame the agents.
 //  - A member that cannot reach the leader acknowledges nothing, so its agents move to another member.
 //  - A leader may have been replaced without knowing it. It therefore passes a read barrier before it fails an agent.
@@ -45,6 +47,8 @@ class AgentMonitor {
   struct LiveAgent {
     coord::consul::Index check_index = 0;  // The modify index of its serfHealth check.
     std::uint64_t timeout_ns = 0, silent_ns = 0;
+    std::uint64_t excused_ns = 0;  // The time since the last heartbeat that `silent_ns` leaves out.
+    bool late() const { return silent_ns > timeout_ns / 2; }
     bool overdue() const { return silent_ns > timeout_ns; }
   };
 
@@ -52,6 +56,7 @@ class AgentMonitor {
   void SendBatch();
   void Tick();
   void FindLiveAgents();
+  bool AreManyLate() const;
   void FailOverdueAgents();
 
   frontend::consul::GroupClient group_;

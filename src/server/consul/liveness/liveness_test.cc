@@ -260,6 +260,28 @@ TEST_F(AgentMonitorTest, EachElectionGivesTheAgentsTheirWholeTimeout) {
   EXPECT_TRUE(HostFails());
 }
 
+TEST_F(AgentMonitorTest, AgentsThatAreLateTogetherGetMoreTimeButADeadOneFailsWithinThirtySeconds) {
+  const state::Strings others = frontend::consul::Numbered(200, "other-#");
+  for (const std::string& name : others) {
+    Apply({Op(Verb::kSet, state::Node{name}),
+           Op(Verb::kSet, frontend::consul::MakeMonitoredCheck({name}, "secret", 10 * kSecond))});
+  }
+  const auto failures = [this] {
+    const auto critical = fixture_.store().Lookup<state::Check>(state::By::kStatus, state::kCritical);
+    return std::ranges::count_if(std::ranges::subrange(critical.bounds.first, critical.bounds.second),
+                                 [](const auto& entry) { return entry.first.contains("other-"); });
+  };
+  Pass(24);
+  EXPECT_FALSE(HostFails());
+  EXPECT_TRUE(agents_.Receive(others));
+  Pass(5);
+  EXPECT_TRUE(HostFails());
+  EXPECT_EQ(failures(), 0);
+
+  Pass(22);  // The extra time ends even if all agents stay silent.
+  EXPECT_EQ(failures(), 200);
+}
+
 TEST_F(AgentMonitorTest, FollowerBatchesHeartbeatsAndReportsTheLeadersReply) {
   Elect(2);
   EXPECT_FALSE(agents_.Receive({"host"}));
