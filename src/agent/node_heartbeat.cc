@@ -9,6 +9,7 @@
 #include "env/posix/os_random.h"
 #include "frontend/consul/output.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/heartbeat.h"
 #include "frontend/consul/text_util.h"
 #include "toolkit/output.h"
 
@@ -153,10 +154,6 @@ void NodeHeartbeat::Stop() {
   link_.servers().Cancel(in_flight_);
 }
 
-void NodeHeartbeat::ScheduleHeartbeat() {
-  timer_.Set(last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl, [this] { SendHeartbeat(); });
-}
-
 void NodeHeartbeat::SendHeartbeat() {
   ServerRequest request = link_.AsAgent(link_.servers().MakePut("internal/agent/heartbeat", registered_.address));
   request.timeout_ns = interval_ns_;
@@ -176,7 +173,11 @@ void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
   }
   if (status.code() == StatusCode::kUnavailable) link_.SetOffline();
   joined_ = !HasHttpStatus(reply, 409) && !HasHttpStatus(reply, 404);
-  if (joined_) ScheduleHeartbeat();
+  if (!joined_) return;
+
+  std::uint64_t pause_ns = last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl;
+  if (last_heartbeat_ok_ && reply->body == frontend::consul::kSlowHeartbeats) pause_ns *= 2;
+  timer_.Set(pause_ns, [this] { SendHeartbeat(); });
 }
 
 }  // namespace quorate::cli::consul

@@ -56,7 +56,6 @@ class NodeHeartbeat {
   Status ChooseIdentity(coord::consul::Node* node);
   Status Register(const coord::consul::Node& node);
   void SendHeartbeat();
-  void ScheduleHeartbeat();
   void OnHeartbeatReply(const Result<net::HttpReply>& reply);
 
   ServerLink& link_;

@@ -23,6 +23,8 @@ const (
 	requestTimeout     = 15 * time.Second
 )
 
+const heartbeatPath = "internal/agent/heartbeat"
+
 // Waking up costs the generator more than a request does, so the agents' timers expire together.
 const timerTick = 20 * time.Millisecond
 
@@ -50,6 +52,7 @@ type agent struct {
 	host
 	pool                      *pool
 	clientHeaders, ownHeaders string
+	slowsHeartbeats           bool // Only the goroutine of the heartbeats uses it.
 	dead, failing             atomic.Bool
 	rightsVerified            atomic.Int64  // Nanoseconds since 1970.
 	compareNow                chan struct{} // Has room for one request.
@@ -74,6 +77,9 @@ func (a *agent) call(r request) int {
 		return 0
 	}
 	defer answer.release()
+	if r.path == heartbeatPath {
+		a.slowsHeartbeats = answer.body.String() == "slow"
+	}
 	if answer.status != 200 {
 		count("refusal: " + answer.String())
 	}
@@ -104,12 +110,16 @@ func (a *agent) join() {
 }
 
 func (a *agent) sendHeartbeats() {
-	heartbeat := request{"PUT", "internal/agent/heartbeat", a.ownHeaders, []byte(a.Address), heartbeatInterval}
+	heartbeat := request{"PUT", heartbeatPath, a.ownHeaders, []byte(a.Address), heartbeatInterval}
 	for !a.dead.Load() {
 		switch a.call(heartbeat) {
 		case 200:
 			count("heartbeats")
-			sleep(heartbeatInterval)
+			if a.slowsHeartbeats {
+				sleep(2 * heartbeatInterval)
+			} else {
+				sleep(heartbeatInterval)
+			}
 		case 409:
 			count("failed hosts")
 			a.join()

@@ -5,11 +5,13 @@
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/call.h"
 #include "frontend/consul/parse.h"
+#include "frontend/consul/routes/heartbeat.h"
 
 namespace quorate::frontend::consul {
 namespace {
 
 constexpr std::uint64_t kReinstallWaitNsMax = 15 * kSecond;
+constexpr std::size_t kLargeDatacenterNodes = 2'000;
 constexpr std::size_t kIgnoredSettingsMax = 16, kSettingNameBytesMax = 64;
 
 struct NodeClaim {
@@ -178,7 +180,10 @@ Status AcceptHeartbeat(Call& call) {
   if (call.request.node_secret.empty()) return BadRequest("quorate: only an agent can send heartbeats");
   if (!call.api.deliver_heartbeat) return Unsupported("this port accepts no heartbeats");
   if (Status refusal = AuthorizeHeartbeat(call); !refusal.ok()) return call.WaitForBarrier() ? Status() : refusal;
-  const auto accept = call.BindCallback([](Call& resumed) { return resumed.Send(200); });
+  const auto accept = call.BindCallback([](Call& resumed) {
+    const bool is_large = resumed.store().count<Node>() > kLargeDatacenterNodes;
+    return resumed.Send(200, "", is_large ? kSlowHeartbeats : "");
+  });
   const auto retry =
       call.BindCallback([](Call& resumed) { return resumed.WaitForBarrier() ? Status() : NoClusterLeader(); });
   call.api.deliver_heartbeat(Lower(call.request.node), [accept, retry](bool delivered) {

@@ -71,7 +71,14 @@ void AgentMonitor::Tick() {
   group_.After(kAgentMonitorTickNs, [this] { Tick(); });
   FindLiveAgents();
   const std::uint64_t previous_term = std::exchange(term_, group_.view().term);
-  const bool still_leads = Leads() && term_ == previous_term;
+  since_batch_ns_ += kAgentMonitorTickNs;
+  if (!Leads()) {
+    term_ = 0;
+    if (!agents_.empty() && since_batch_ns_ >= kEmptyBatchIntervalNs) SendBatch();
+    return;
+  }
+
+  const bool still_leads = term_ == previous_term;
   const bool many_are_late = AreManyLate();
   bool any_overdue = false;
   for (auto& [key, agent] : agents_) {
@@ -84,8 +91,6 @@ void AgentMonitor::Tick() {
     }
     any_overdue = any_overdue || agent.overdue();
   }
-  since_batch_ns_ += kAgentMonitorTickNs;
-  if (!Leads() && !agents_.empty() && since_batch_ns_ >= kEmptyBatchIntervalNs) SendBatch();
   if (!any_overdue || failing_) return;
   failing_ = true;
   group_.Barrier([this](const Status& status) {
