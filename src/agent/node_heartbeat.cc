@@ -19,6 +19,7 @@ namespace {
 constexpr std::uint64_t kHeartbeatsPerTtl = 5;
 // Heartbeats also detect an unresponsive server for the proxied requests, so they stay frequent even with a long TTL.
 constexpr std::uint64_t kHeartbeatIntervalMaxNs = 3 * kSecond;
+constexpr std::uint64_t kNewConnectionInLargeDatacenterNs = 8 * kSecond;
 
 void WriteNodeFields(frontend::consul::Output& out, const coord::consul::Node& node) {
   out.Object().Text("ID", node.id).Text("Node", node.name).Text("Address", node.address);
@@ -175,8 +176,12 @@ void NodeHeartbeat::OnHeartbeatReply(const Result<net::HttpReply>& reply) {
   joined_ = !HasHttpStatus(reply, 409) && !HasHttpStatus(reply, 404);
   if (!joined_) return;
 
-  std::uint64_t pause_ns = last_heartbeat_ok_ ? interval_ns_ : interval_ns_ / kHeartbeatsPerTtl;
-  if (last_heartbeat_ok_ && reply->body == frontend::consul::kSlowHeartbeats) pause_ns *= 2;
+  std::uint64_t pause_ns = interval_ns_ / kHeartbeatsPerTtl;
+  if (last_heartbeat_ok_) {
+    const bool is_large = reply->body == frontend::consul::kLargeDatacenter;
+    pause_ns = is_large ? 2 * interval_ns_ : interval_ns_;
+    link_.servers().set_new_connection_ns(is_large ? kNewConnectionInLargeDatacenterNs : 0);
+  }
   timer_.Set(pause_ns, [this] { SendHeartbeat(); });
 }
 

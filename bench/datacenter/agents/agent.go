@@ -52,7 +52,6 @@ type agent struct {
 	host
 	pool                      *pool
 	clientHeaders, ownHeaders string
-	slowsHeartbeats           bool // Only the goroutine of the heartbeats uses it.
 	dead, failing             atomic.Bool
 	rightsVerified            atomic.Int64  // Nanoseconds since 1970.
 	compareNow                chan struct{} // Has room for one request.
@@ -77,8 +76,8 @@ func (a *agent) call(r request) int {
 		return 0
 	}
 	defer answer.release()
-	if r.path == heartbeatPath {
-		a.slowsHeartbeats = answer.body.String() == "slow"
+	if r.path == heartbeatPath && answer.status == 200 {
+		a.pool.isLarge.Store(answer.body.String() == "large")
 	}
 	if answer.status != 200 {
 		count("refusal: " + answer.String())
@@ -115,7 +114,7 @@ func (a *agent) sendHeartbeats() {
 		switch a.call(heartbeat) {
 		case 200:
 			count("heartbeats")
-			if a.slowsHeartbeats {
+			if a.pool.isLarge.Load() {
 				sleep(2 * heartbeatInterval)
 			} else {
 				sleep(heartbeatInterval)

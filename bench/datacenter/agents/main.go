@@ -14,7 +14,7 @@ import (
 )
 
 // More concurrent starts would only lengthen the servers' queues.
-const startsAtOnce = 16
+const startsAtOnce = 2
 
 var config struct {
 	Servers          []string // Sorted.

@@ -11,16 +11,19 @@ import (
 	"io"
 	"net"
 	"net/http/httputil"
+	"os"
 	"sort"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	connectTimeout = 2 * time.Second
-	idleTimeout    = 30 * time.Second
+	connectTimeout    = 2 * time.Second
+	newConnectionTime = 8 * time.Second // Is added to the timeouts in a large datacenter.
+	idleTimeout       = 30 * time.Second
 )
 
 type request struct {
@@ -60,6 +63,19 @@ func (r reply) String() string { return fmt.Sprintf("%d %.80s", r.status, r.text
 func (r reply) isOutage() bool {
 	return r.status == 503 || r.status == 500 && (bytes.HasPrefix(r.text(), []byte("No cluster leader")) ||
 		bytes.HasPrefix(r.text(), []byte("leadership lost")))
+}
+
+// A punctualConn does not report a timeout if the answer is there. Thousands of agents share one thread, so an agent may
+// look long after its deadline.
+type punctualConn struct{ net.Conn }
+
+func (c punctualConn) Read(buffer []byte) (int, error) {
+	count, err := c.Conn.Read(buffer)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return count, err
+	}
+	c.SetReadDeadline(time.Now().Add(time.Millisecond))
+	return c.Conn.Read(buffer)
 }
 
 // A connection speaks HTTP/1.1 directly, because net/http needs two more goroutines for each.
@@ -133,8 +149,9 @@ type attempt struct {
 // A pool sends one agent's requests as src/toolkit/consul/server_pool.h does. It uses a server until that server fails
 // or has no leader. All pending requests then move to the next server. Each concurrent request has its own connection.
 type pool struct {
-	source *net.TCPAddr
-	number int // Selects the preferred server.
+	source  *net.TCPAddr
+	number  int         // Selects the preferred server.
+	isLarge atomic.Bool // As the last heartbeat has said.
 
 	mutex   sync.Mutex
 	current int
@@ -176,7 +193,12 @@ func (p *pool) try(a *attempt, r request) (reply, error) {
 	deadline := time.Now().Add(r.timeout)
 	c, err := p.begin(a)
 	if c == nil && err == nil {
-		c, err = p.dial(a)
+		var extra time.Duration
+		if p.isLarge.Load() {
+			extra = newConnectionTime
+		}
+		deadline = deadline.Add(extra)
+		c, err = p.dial(a, connectTimeout+extra)
 	}
 	var answer reply
 	if err == nil {
@@ -217,14 +239,14 @@ func (p *pool) begin(a *attempt) (*connection, error) {
 	return nil, nil
 }
 
-func (p *pool) dial(a *attempt) (*connection, error) {
-	dialer := net.Dialer{LocalAddr: p.source, Timeout: connectTimeout, KeepAlive: -1}
+func (p *pool) dial(a *attempt, timeout time.Duration) (*connection, error) {
+	dialer := net.Dialer{LocalAddr: p.source, Timeout: timeout, KeepAlive: -1}
 	socket, err := dialer.Dial("tcp4", config.Servers[a.server])
 	if err != nil {
 		return nil, err
 	}
 	count("connections")
-	stream := tls.Client(socket, tlsConfig)
+	stream := tls.Client(punctualConn{socket}, tlsConfig)
 	c := &connection{socket: socket, stream: stream, reader: bufio.NewReaderSize(stream, 1024)}
 
 	p.mutex.Lock()

@@ -77,18 +77,18 @@ class HttpClient::Exchange final : public StreamEvents, public std::enable_share
 
   void Start(const HttpRequest& request, const Limits& limits, HttpStreams streams) {
     streams_ = std::move(streams);
-    timeout_ns_ = limits.timeout_ns;
     body_goes_on_ = streams_.source != nullptr;
     Result<std::string> bytes = SerializeRequest(request, pool_->server, body_goes_on_);
     if (!bytes.ok()) return deadline_.Set(0, [this, status = bytes.status()] { Finish(status); });
     output_ = *std::move(bytes);
-    RestartTimeout();
     stream_ = pool_->TakeIdle();
+    timeout_ns_ = limits.timeout_ns + (stream_ == nullptr ? limits.new_connection_ns : 0);
+    RestartTimeout();
     if (stream_ != nullptr) return StartIo();
     const std::string socket_path = env::SocketPathOf(pool_->server.host);
     if (pool_->server.port == 0 && !socket_path.empty()) return ConnectToUnixSocket(socket_path);
     dial_ = env::TcpDial::Start(
-        pool_->reactor.context(), pool_->executor, pool_->server, limits.connect_timeout_ns,
+        pool_->reactor.context(), pool_->executor, pool_->server, limits.connect_timeout_ns + limits.new_connection_ns,
         [this](env::TcpDial::Outcome outcome, boost::asio::ip::tcp::socket socket, const std::string& error) {
           outcome == env::TcpDial::Outcome::kConnected ? OnConnected(std::move(socket)) : Fail(error);
         });

@@ -52,6 +52,7 @@ class HttpClient {
     std::uint64_t timeout_ns = 10 * kSecond;  // For the whole call.
     std::uint64_t connect_timeout_ns = 2 * kSecond;
     std::size_t body_bytes = std::size_t{1} << 30;
+    std::uint64_t new_connection_ns = 0;  // Is added to both timeouts if there is no idle connection.
   };
   // FAILED_PRECONDITION means that nothing was sent, so the caller may try another server. After UNAVAILABLE, the
   // server may have received the request. INVALID_ARGUMENT means that the request is malformed.

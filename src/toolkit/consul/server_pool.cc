@@ -147,7 +147,7 @@ void ServerPool::SendTo(Id id, PendingRequest& pending, Server server) {
   pending.call.reset();
   pending.server = std::move(server);
   pending.call = pending.server->Send(
-      pending.request.http, {.timeout_ns = pending.request.timeout_ns},
+      pending.request.http, {.timeout_ns = pending.request.timeout_ns, .new_connection_ns = new_connection_ns_},
       [this, id](Result<net::HttpReply> reply) { OnReply(id, std::move(reply)); }, pending.request.streams);
 }
 

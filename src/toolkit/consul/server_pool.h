@@ -63,6 +63,8 @@ class ServerPool {
   Status Open(const ServerPoolArguments& arguments, const std::string& node = {});
 
   void set_token(std::string token) { token_ = std::move(token); }  // Replaces the token from the token file.
+  // Gives each attempt that needs a new connection this much more time.
+  void set_new_connection_ns(std::uint64_t ns) { new_connection_ns_ = ns; }
   // These two need `on_server_list`. The list is empty unless a server has answered the latest request for it.
   const std::vector<env::HostPort>& reached_servers() const { return server_list_; }
   void AddHint(const env::HostPort& address);  // If no server is reached, tries this address too.
@@ -107,6 +109,7 @@ class ServerPool {
   std::vector<env::HostPort> server_list_;
   std::map<Id, PendingRequest> pending_;
   Id last_id_ = 0;
+  std::uint64_t new_connection_ns_ = 0;
   env::ScopedTimer list_timer_;
 };
 

@@ -182,7 +182,7 @@ Status AcceptHeartbeat(Call& call) {
   if (Status refusal = AuthorizeHeartbeat(call); !refusal.ok()) return call.WaitForBarrier() ? Status() : refusal;
   const auto accept = call.BindCallback([](Call& resumed) {
     const bool is_large = resumed.store().count<Node>() > kLargeDatacenterNodes;
-    return resumed.Send(200, "", is_large ? kSlowHeartbeats : "");
+    return resumed.Send(200, "", is_large ? kLargeDatacenter : "");
   });
   const auto retry =
       call.BindCallback([](Call& resumed) { return resumed.WaitForBarrier() ? Status() : NoClusterLeader(); });

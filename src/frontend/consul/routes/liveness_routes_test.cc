@@ -4,6 +4,7 @@
 
 #include "frontend/consul/agent_identity.h"
 #include "frontend/consul/api_testing.h"
+#include "frontend/consul/routes/heartbeat.h"
 
 namespace quorate::frontend::consul {
 namespace {
@@ -101,6 +102,26 @@ TEST(ConsulLivenessApiTest, MemberNeedsATokenToJoinAndWithRequireAuthAlsoAfterwa
     EXPECT_EQ(weak.Put(server, "catalog/deregister", R"({"Node":"n1"})"), 403);
     EXPECT_EQ(weak.Put(server, "catalog/deregister", R"({"Node":"host"})"), required ? 403 : 200);
   }
+}
+
+TEST(ConsulLivenessApiTest, ResponseToAHeartbeatSaysWhetherTheDatacenterIsLarge) {
+  TestApi server(AsConsulServer);
+  server.api.deliver_heartbeat = [](const std::string&, const auto& done) { done(true); };
+  const JoiningAgent agent;
+  ASSERT_EQ(agent.Join(server), 200);
+  const auto beat = [&] {
+    net::HttpRequest request{"PUT",
+                             "/v1/internal/agent/heartbeat",
+                             agent.address,
+                             {{kNodeHeader, agent.name}, {kNodeSecretHeader, agent.secret}}};
+    TestExchange exchange;
+    exchange.handler = server.api.OpenHttp(request, exchange);
+    server.RunUntilIdle();
+    return exchange.result.value().body;
+  };
+  EXPECT_EQ(beat(), "");
+  for (const std::string& name : Numbered(3'000, "other-#")) server.Apply({Op(Verb::kSet, Node{name})});
+  EXPECT_EQ(beat(), kLargeDatacenter);
 }
 
 TEST(ConsulLivenessApiTest, HeartbeatFailsIfItDoesNotReachTheLeader) {
