@@ -43,16 +43,25 @@ struct Reactor::State : std::enable_shared_from_this<Reactor::State> {
     flushing.clear();
   }
 
+  // Returns null if its connection is gone. Under lasting overload the oldest steps never run, so it also drops those
+  // whose connections have timed out.
+  std::shared_ptr<Flushable> TakeNewestHandshake() {
+    std::shared_ptr<Flushable> newest = handshakes.back().lock();
+    handshakes.pop_back();
+    while (!handshakes.empty() && handshakes.front().expired()) handshakes.pop_front();
+    if (!handshakes.empty()) bulk.emplace_back();
+    return newest;
+  }
+
   void PostBulk() {
     boost::asio::post(context, [self = shared_from_this()] {
       std::shared_ptr<Flushable> who = std::move(self->bulk.front());
       self->bulk.pop_front();
-      if (who == nullptr) {
-        who = std::move(self->handshakes.back());
-        self->handshakes.pop_back();
+      if (who == nullptr) who = self->TakeNewestHandshake();
+      if (who != nullptr) {
+        who->bulk_queued_ = false;
+        who->FlushNow();
       }
-      who->bulk_queued_ = false;
-      who->FlushNow();
       self->sends.Finish();
       self->bulk_posted = !self->bulk.empty();
       if (self->bulk_posted) self->PostBulk();
@@ -79,8 +88,8 @@ struct Reactor::State : std::enable_shared_from_this<Reactor::State> {
   bool flush_posted = false;
   std::vector<std::shared_ptr<Flushable>> to_flush;
   std::vector<std::shared_ptr<Flushable>> flushing;
-  std::deque<std::shared_ptr<Flushable>> bulk;  // A null entry is a turn for the last of `handshakes`.
-  std::vector<std::shared_ptr<Flushable>> handshakes;
+  std::deque<std::shared_ptr<Flushable>> bulk;  // One entry is null while there are handshakes, and is their turn.
+  std::deque<std::weak_ptr<Flushable>> handshakes;
   bool bulk_posted = false;
   SendBatch sends;
   std::vector<char> read_buffer;
@@ -120,8 +129,8 @@ void Reactor::QueueBulk(std::shared_ptr<Flushable> who) {
 
 void Reactor::QueueHandshake(std::shared_ptr<Flushable> who) {
   if (std::exchange(who->bulk_queued_, true)) return;
-  state_->handshakes.push_back(std::move(who));
-  state_->bulk.emplace_back();
+  if (state_->handshakes.empty()) state_->bulk.emplace_back();
+  state_->handshakes.emplace_back(std::move(who));
   if (!std::exchange(state_->bulk_posted, true)) state_->PostBulk();
 }
 

@@ -47,10 +47,13 @@ TEST(ReactorTest, NewestHandshakeRunsFirstAndLargeWritesKeepTheirTurns) {
   const auto named = [&order](const char* name) {
     return std::make_shared<Named>([&order, name] { order.emplace_back(name); });
   };
-  reactor.QueueHandshake(named("old"));
+  const auto old = named("old"), newer = named("newer"), newest = named("newest");
+  reactor.QueueHandshake(named("timed out"));
+  reactor.QueueHandshake(old);
   reactor.QueueBulk(named("write"));
-  reactor.QueueHandshake(named("newer"));
-  reactor.QueueHandshake(named("newest"));
+  reactor.QueueHandshake(newer);
+  reactor.QueueHandshake(named("closed"));
+  reactor.QueueHandshake(newest);
   context.run();
   EXPECT_THAT(order, ::testing::ElementsAre("newest", "write", "newer", "old"));
 }

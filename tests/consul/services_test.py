@@ -158,6 +158,7 @@ def bad_names_bodies_and_tokens_are_refused_and_change_nothing():
     fields = [{"TTL": ttl} for ttl in (None, "999ms", "24h1s", "-5s", "soon", [])]
     fields += [{"Port": port} for port in (-1, 65536, 2**70, "80", 1.5)]
     fields += [{"Address": address} for address in ("0.0.0.0", "::", "0:0::0", "a b", "a\x1b[2J", "10.0.0.7:80", "a" * 254, 7)]
+    fields += [{"Address": address} for address in ("...", "a..b", "10.0.0.256", "a" * 64 + ".example")]
     fields += [{"Tags": "v1"}, {"Tags": [{}]}, {"Meta": {"consul-x": "y"}}, {"Meta": {"a b": "c"}}, {"Meta": []}, {"Node": "n1"}]
     bodies = [{**INSTANCE, **field} for field in fields] + [b"", b"{", b"[]", b"null", b"\xff" * 100, b"[" * 100_000]
     cases = [(path, INSTANCE, 400) for path in paths] + [("strict/a", body, 400) for body in bodies]

@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cctype>
 #include <memory>
+#include <ranges>
 
 #include "base/hex.h"
 #include "base/sha256.h"
@@ -90,7 +91,12 @@ Result<InstanceRecords> InstanceAtPath(const Call& call) {
 
 bool IsInstanceHostName(std::string_view text) {
   const auto is_allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; };
-  return !text.empty() && text.size() <= kHostNameBytesMax && std::ranges::all_of(text, is_allowed);
+  const auto is_label = [](const auto& label) { return !label.empty() && label.size() <= kDnsLabelBytesMax; };
+  if (text.ends_with('.')) text.remove_suffix(1);
+  // A name that ends in a number is a mistyped IP address.
+  const bool ends_in_number = text.substr(text.rfind('.') + 1).find_first_not_of("0123456789") == text.npos;
+  return !ends_in_number && text.size() <= kHostNameBytesMax && std::ranges::all_of(text, is_allowed) &&
+         std::ranges::all_of(std::views::split(text, '.'), is_label);
 }
 
 Result<std::string> ChooseInstanceAddress(const Call& call, const std::string& given) {
