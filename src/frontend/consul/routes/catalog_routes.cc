@@ -281,13 +281,13 @@ Status ListChecksInState(Call& call) {
 }
 
 // Returns the services that the token may see, on the nodes that have the metadata of ?node-meta.
-std::vector<FilterItem> GatherServices(const Call& call, bool reads_nodes, VisibilityRecorder& rights) {
+std::vector<FilterItem> GatherServices(const Call& call, VisibilityRecorder& rights) {
   NodeFinder nodes(call);
   std::vector<FilterItem> items;
   const auto add = [&](const Store::Range<Service>& services) {
     for (const Service& service : services) {
-      const Node* node = reads_nodes ? nodes.Find(service.node) : nullptr;
-      if ((node != nullptr || !reads_nodes) && rights.CanSeeService(service.name)) items.push_back({node, &service});
+      const Node* node = nodes.Find(service.node);
+      if (node != nullptr && rights.CanSeeService(service.name)) items.push_back({node, &service});
     }
   };
   const Pairs meta = WantedMeta(call.request);
@@ -330,9 +330,8 @@ Status ListServiceNames(Call& call) {
   if (IsPeerQuery(call.request) || !call.rights().CanReadAny(Resource::kService))
     return call.BlockIfUnchanged(topics) ? Status() : call.SendJson("{}");
   return call.RespondWithSharedList(topics, filter.queue(), [&](VisibilityRecorder& rights) {
-    return [items = GatherServices(call, reads_nodes, rights), filter](Output& out) {
-      return WriteServiceNames(out, items, filter);
-    };
+    return
+        [items = GatherServices(call, rights), filter](Output& out) { return WriteServiceNames(out, items, filter); };
   });
 }
 
