@@ -86,7 +86,8 @@ class RandomCatalog:
 
     def add_query(self, name):
         selection = self.rng.choice([{}, {"OnlyPassing": True}, {"Tags": ["!blue"]}, {"IgnoreCheckIDs": ["host"]}])
-        self.requests.append(("POST", "query", {"Name": name, "Service": {"Service": name, **selection}, "DNS": self.rng.choice([{}, {"TTL": "9s"}])}))
+        query = {"Name": name, "Service": {"Service": name, **selection}, "DNS": self.rng.choice([{}, {"TTL": "9s"}])}
+        self.requests.append(("POST", "query", query))
 
     def questions(self):
         """Yields a name, the name under which Consul 1.8.7 has the same records, and a record type."""
@@ -128,7 +129,8 @@ def has_tagged_host_name(node):
 
 
 def records_of(reply, name):
-    return frozenset((record.type, record.ttl, record.data.lower()) for record in reply.answer if record.name.lower() == name.lower().rstrip(".") + ".")
+    owner = name.lower().rstrip(".") + "."
+    return frozenset((record.type, record.ttl, record.data.lower()) for record in reply.answer if record.name.lower() == owner)
 
 
 def is_external(name):

@@ -144,7 +144,8 @@ def cached_answers_follow_every_change():
             node, address = rng.choice("ab"), rng.choice(["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.2", "FD00:0::1"])
             server.put(*rng.choice([
                 ("catalog/register", {"Node": node, "Address": address}),
-                ("catalog/register", {"Node": node, "Address": "10.0.0.3", "SkipNodeUpdate": True, "Service": {"Service": "web", "Address": address}}),
+                ("catalog/register", {"Node": node, "Address": "10.0.0.3", "SkipNodeUpdate": True,
+                                      "Service": {"Service": "web", "Address": address}}),
                 ("catalog/register", {"Node": "c", "Address": "10.0.0.4",
                                       "Service": {"Service": "alias", "Address": rng.choice(["a.node.consul", "web.service.consul"])}}),
                 ("catalog/register", {"Node": node, "Address": address, "SkipNodeUpdate": True,

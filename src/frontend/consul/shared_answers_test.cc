@@ -6,6 +6,7 @@
 #include <list>
 #include <map>
 #include <random>
+#include <ranges>
 
 #include "coord/consul/indexes.h"
 #include "frontend/consul/responses_testing.h"
@@ -14,6 +15,10 @@ namespace quorate::frontend::consul {
 namespace {
 
 constexpr char kReadsAll[] = R"(node_prefix "" {policy=read} service_prefix "" {policy=read} )";
+
+std::string Join(const Strings& parts) {
+  return std::ranges::to<std::string>(std::views::join(parts));
+}
 
 std::string Gunzip(std::string compressed) {
   z_stream stream{};
@@ -144,7 +149,7 @@ TEST_F(ConsulSharedAnswerTest, AnswerIsCompressedOnlyIfItIsLongAndEveryReceiverA
                {"?tag=none", "gzip", "", false}, {"?cached", "gzip", "", true},
                {"", "gzip", "host-1", true},     {"?cached", "gzip", "host-1", false}};
   for (const auto& [query, accept_encoding, agent, is_compressed] : cases) {
-    SCOPED_TRACE(query + " " + accept_encoding + " " + agent);
+    SCOPED_TRACE(testing::Message() << query << " " << accept_encoding << " " << agent);
     const std::string plain = server.RoundTrip("GET health/service/web" + query).body;
     const TestExchange& exchange =
         Open(query, TestApi::kMaster, {{"accept-encoding", accept_encoding}, {kNodeHeader, agent}});
@@ -264,20 +269,20 @@ TEST(ConsulSharedAnswerPropertyTest, IndexesSelectWhatAScanSelects) {
   for (int step = 0; step < 400; ++step) {
     server.Apply({random.Change()});
     const std::string rack = random.Pick({"1", "2", "3"}), zone = random.Pick({"1", "2"});
-    const std::string meta = "?node-meta=rack:" + rack + "&node-meta=zone:" + zone;
-    const std::string state = random.Pick({kPassing, kWarning, kCritical});
+    const std::string meta = Join({"?node-meta=rack:", rack, "&node-meta=zone:", zone});
+    const std::string status = random.Pick({kPassing, kWarning, kCritical}), state = "health/state/" + status;
     const auto body = [&server](const std::string& target) { return StatusAndBody(server.RoundTrip("GET " + target)); };
 
-    const std::string nodes = "catalog/nodes?filter=Meta.rack==" + rack + "+and+Meta.zone==" + zone;
+    const std::string nodes = Join({"catalog/nodes?filter=Meta.rack==", rack, "+and+Meta.zone==", zone});
     ASSERT_EQ(body("catalog/nodes" + meta), body(nodes));
     ASSERT_EQ(body("catalog/services" + meta),
-              body("catalog/services?filter=NodeMeta.rack==" + rack + "+and+NodeMeta.zone==" + zone));
-    ASSERT_EQ(body("health/state/" + state), body("health/state/any?filter=Status==" + state));
+              body(Join({"catalog/services?filter=NodeMeta.rack==", rack, "+and+NodeMeta.zone==", zone})));
+    ASSERT_EQ(body(state), body("health/state/any?filter=Status==" + status));
 
-    std::string on_those_nodes = "Node==none";
+    std::string on_those_nodes = "?filter=Node==none";
     for (const std::string& node : FieldOfEachItem(server.RoundTrip("GET " + nodes), "Node"))
-      on_those_nodes += "+or+Node+matches+`(?i)^" + node + "$`";
-    ASSERT_EQ(body("health/state/" + state + meta), body("health/state/" + state + "?filter=" + on_those_nodes));
+      on_those_nodes += Join({"+or+Node+matches+`(?i)^", node, "$`"});
+    ASSERT_EQ(body(state + meta), body(state + on_those_nodes));
   }
 }
 

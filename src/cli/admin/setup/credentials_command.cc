@@ -13,6 +13,7 @@
 #include <set>
 
 #include "base/prefix.h"
+#include "base/reason.h"
 #include "cli/admin/auth/auth_call.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/setup/credentials_client.h"

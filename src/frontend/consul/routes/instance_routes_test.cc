@@ -17,7 +17,7 @@ namespace {
 
 class ConsulInstanceRoutesTest : public ConsulCatalogFixture {
  protected:
-  static inline const std::string kPath = "quorate/instance/web/a", kPut = "PUT " + kPath, kDelete = "DELETE " + kPath;
+  static constexpr char kPut[] = "PUT quorate/instance/web/a", kDelete[] = "DELETE quorate/instance/web/a";
   static constexpr char kBody[] = R"({"Port":80,"Tags":["v1"],"Meta":{"k":"v"},"TTL":"1m"})";
 
   ConsulInstanceRoutesTest() { UseRules(R"(service "web" { policy = "write" })"); }
@@ -35,7 +35,7 @@ class ConsulInstanceRoutesTest : public ConsulCatalogFixture {
   void StartScripted(const std::string& method, TestExchange* exchange) {
     if (!scripted) scripted.emplace(server.api.options(), backend.ContextOver(server));
     server.RunUntilIdle();
-    net::HttpRequest request{method, "/v1/" + kPath, kBody, {{"x-consul-token", secret}}};
+    net::HttpRequest request{method, "/v1/quorate/instance/web/a", kBody, {{"x-consul-token", secret}}};
     exchange->handler = scripted->OpenHttp(request, *exchange);
     server.RunUntilIdle();
   }
