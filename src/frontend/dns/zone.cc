@@ -39,7 +39,7 @@ std::string EncodeTxtData(const std::string& key, const std::string& value) {
 }
 
 // A tagged address of the requested family wins. Other types prefer IPv6, as in Consul.
-std::string AddressForType(Type type, const std::string& address, const LanAddresses& lan) {
+std::string_view AddressForType(Type type, std::string_view address, const LanAddresses& lan) {
   if (type != Type::kA && !lan.ipv6.empty()) return lan.ipv6;
   if (type != Type::kAaaa && !lan.ipv4.empty()) return lan.ipv4;
   return address;
@@ -170,8 +170,8 @@ class ZoneLookup {
   }
 
   Endpoint EndpointOf(const Instance& instance) const {
-    const std::string own = AddressForType(type_, instance.address, instance.lan);
-    const std::string of_host = AddressForType(type_, instance.host.address, instance.host.lan);
+    const std::string_view own = AddressForType(type_, instance.address, instance.lan);
+    const std::string_view of_host = AddressForType(type_, instance.host.address, instance.host.lan);
     if (own.empty()) return {of_host, of_host == instance.host.address};
 
     // An instance may advertise the name of its own service, which would otherwise be an alias of itself.
