@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "coord/consul/credential_token.h"
+#include "coord/consul/indexes.h"
 #include "coord/consul/instance_node.h"
 #include "frontend/consul/description.h"
 #include "frontend/consul/group_client_testing.h"
