@@ -19,9 +19,6 @@ Status StaleIndexError(const std::string& action, const Record& record) {
   return Declined("failed to " + action + " " + description + ", index is stale");
 }
 
-// From this level, a change of linked tags also touches the former service name that a check may still have.
-constexpr std::uint32_t kRenamedLinkLevel = 13;
-
 template <class Record>
 bool HaveSameContent(const Record& lhs, const Record& rhs) {
   return Pack(lhs).bytes == Pack(rhs).bytes;
@@ -71,11 +68,6 @@ void Transaction::Touch(const Record& record) {
     if (level_ >= kLinkedTagsLevel && !store_.Lookup<Check>(By::kTags, KeyOf(record)).empty()) {
       Touch(TopicKind::kChecks);
       Touch(TopicKind::kNodeChecks, record.node);
-    }
-    if (level_ >= kRenamedLinkLevel) {
-      for (const Check& check : store_.Lookup<Check>(By::kTags, KeyOf(record))) {
-        if (check.service_name != record.name) Touch(TopicKind::kService, check.service_name);
-      }
     }
   } else if constexpr (std::is_same_v<Record, Check>) {
     Touch(TopicKind::kChecks);

@@ -159,6 +159,16 @@ TEST_F(ConsulSharedAnswerTest, AnswerIsCompressedOnlyIfItIsLongAndEveryReceiverA
   }
 }
 
+TEST(ConsulSharedCheckListTest, CheckOfARenamedServiceShowsItsCurrentLinkedTags) {
+  TestApi server(/*level=*/12);
+  server.Apply({Op(Verb::kSet, Node{"a"}), Op(Verb::kSet, Service{"a", "1", "old", {std::string(5'000, 'x')}}),
+                Op(Verb::kSet, Check{.node = "a", .id = "c", .service_id = "1"})});
+  for (const char* tag : {"first", "second"}) {
+    server.Apply({Op(Verb::kSet, Service{"a", "1", "new", {tag}})});
+    EXPECT_THAT(server.RoundTrip("GET health/checks/old").body, testing::HasSubstr(tag));
+  }
+}
+
 // Makes random changes, policies and requests over a few names, which are prefixes of each other.
 class RandomCatalog {
  public:

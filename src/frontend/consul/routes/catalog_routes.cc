@@ -250,11 +250,18 @@ Status ListChecksOfNode(Call& call) {
                     [&] { return CheckRanges{call.store().Lookup<Check>(By::kNode, Lower(node))}; });
 }
 
-// A check keeps the former name of a renamed service, and a change of its node does not touch the topic of that name.
+// A check keeps the former name of a renamed service. Changes of its node or its linked tags do not touch that topic.
 Status ListChecksOfService(Call& call) {
   const std::string& name = call.request.name;
-  return ListChecks(call, TopicsOfList(TopicOf(TopicKind::kService, name), call.request.Has("node-meta")), kAnyStatus,
-                    [&] { return CheckRanges{call.store().Lookup<Check>(By::kName, Lower(name))}; });
+  const Store::Range<Check> checks = call.store().Lookup<Check>(By::kName, Lower(name));
+  Strings topics = TopicsOfList(TopicOf(TopicKind::kService, name), call.request.Has("node-meta"));
+  for (const Check& check : checks) {
+    const Service* linked = LinkedService(call.store(), check);
+    if (linked == nullptr || linked->name == check.service_name) continue;
+    topics.push_back(TopicOf(TopicKind::kServices));
+    break;
+  }
+  return ListChecks(call, topics, kAnyStatus, [&checks] { return CheckRanges{checks}; });
 }
 
 // Uses the index of the statuses or that of the metadata, whichever has fewer entries.
