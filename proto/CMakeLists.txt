@@ -20,7 +20,7 @@ endforeach()
 
 # Only a few of the files hold the messages of frequent requests. The others are optimized less.
 set(cold ${generated})
-list(FILTER cold EXCLUDE REGEX "/(kv|rpc|locks|transactions|v3lock|v3election|stored_request)\\.pb\\.")
+list(FILTER cold EXCLUDE REGEX "/(kv|keys|rpc|locks|transactions|v3lock|v3election|stored_request)\\.pb\\.")
 list(REMOVE_ITEM generated ${cold})
 add_custom_target(quorate_protoc DEPENDS ${generated} ${cold})
 add_library(quorate_proto_cold OBJECT ${cold})
