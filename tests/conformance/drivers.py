@@ -14,6 +14,11 @@ lock changes. LOCK names a lock whose token the command presents, and "-" is an 
     state NAME, release NAME, holds NAME, guard NAME PREFIX
     get KEY                                           the value and the mod revision
     put KEY VALUE LOCK, delete KEY LOCK, cas KEY MOD_REVISION VALUE LOCK
+    increment KEY BY LOCK                             the new value
+    put-ttl KEY VALUE TTL LOCK                        a TTL that is not positive is an error of the kind other
+    delete-prefix PREFIX LOCK                         the number of deleted keys; "-" is the empty prefix, which is an error of the kind other
+    scan-begin PREFIX                                 makes the iterator, and reads its first item: the key and the value, or an empty result
+    scan-rest                                         reads the other items: their number, and the last key and value
     watch PREFIX FROM_REVISION, next                  next: the key, the value and the revision
     sign-in SPACE USER PASSWORD
     transfer KEY TIMES LOCK                           moves 1 from KEY in the space eu to KEY in the space us; LOCK is of the space default
@@ -22,6 +27,8 @@ lock changes. LOCK names a lock whose token the command presents, and "-" is an 
     sell ID ROW AMOUNT KEY LOCK END                   moves AMOUNT between the databases, and creates KEY, which must not exist
                                                       END is commit, rollback, own-commit[-rollback], stray-commit[-rollback] or myisam[-rollback]
     sell-hurried ROW COUNT                            Go only: commits with deadlines that end at any step
+    tx-get KEY ROW                                    begins a transaction with PostgreSQL, adds 1 to ROW, and gets KEY: the value
+    tx-put KEY VALUE                                  puts KEY in that transaction, gets it again, and commits: the value that it got
     outcome ID
     churn                                             Java only: opens and closes many clients, and waits until their threads are gone
     bench NAME THREADS SECONDS                        the number of acquisitions; each thread has its own lock
@@ -37,6 +44,10 @@ The C++ driver lacks these commands:
     mutex-hold NAME TTL HOLD_MS                       waits until the longest hold has ended
     reenter NAME                                      not in Go: whether the lock is held after the inner and the outer release
     lead NAME VALUE TTL                               events: "leading TOKEN", "stopped"; during `close`, it first writes NAME/last
+    share NAME PARTITIONS TTL wait|failing|stuck      events: "start PARTITION TOKEN", and "stop PARTITION TOKEN" just before the function returns
+    unstick                                           a stuck function reports "asked PARTITION" when it must stop, and waits for this command
+    partitions                                        the sorted numbers of the partitions that the last share runs; also after it has ended
+    close-share
     observe NAME                                      events: "leader VALUE"
     join PREFIX NAME VALUE TTL, members               members: NAME=VALUE...
     cache PREFIX, cached                              events: "change KEY VALUE"; cached: current|stale, the revision, KEY=VALUE...
@@ -46,12 +57,12 @@ The C++ driver lacks these commands:
     register-service NAME PORT TTL ADDRESS TAGS META  the id; TAGS are separated by commas, and META is one NAME=VALUE
     follow-service NAME TAG all|count                 events: "instances" with the list as below, or with its length
     instances                                         ID|ADDRESS|PORT|TAGS|META...
-    recipe                                            the state of the last lead, once-per, join, cache, register-service or follow-service
+    recipe                                            the state of the last lead, share, once-per, join, cache, register-service or follow-service
     close-service                                     closes the last register-service or follow-service
     mutex-lost NAME                                   Go only: what the error matches if the function fails after the longest hold
 
 The kinds of errors are unknown (the write may have happened), unavailable, fenced, busy, deadlock, lost, compacted, aborted, committed, denied,
-partial (a rollback has left changes) and other.
+partial (a rollback has left changes), conflict (only from tx-put: a key that the transaction got has changed) and other.
 """
 import functools
 import os
