@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 )
 
-const cachePageSize = 1000
-
 // Cache is a local copy of the keys with a prefix, as they were at one revision. It is safe for concurrent use.
 type Cache struct {
 	client   *Client
@@ -97,33 +95,29 @@ func (c *Cache) follow(ctx context.Context, ready func()) *Error {
 // list applies the differences from the keys at a revision, or from the newest ones. It returns the first header.
 func (c *Cache) list(ctx context.Context, revision int64) (first responseHeader, _ *Error) {
 	var changes []Event
-	page, exists := keyRange(c.prefix, true), map[string]bool{}
-	for more := true; more; {
-		var response rangeResponse
-		page["limit"], page["revision"] = cachePageSize, revision
-		if err := c.client.do(ctx, c.client.newRequest(repeatable, "kv/range", page), &response); err != nil {
+	pages, exists := c.client.newPager(c.prefix, revision), map[string]bool{}
+	for !pages.done {
+		page, err := pages.read(ctx)
+		if err != nil {
 			return first, err
 		}
+		pages.advance(page)
 		if first.Revision == 0 {
-			first = response.Header
+			first = page.Header
 		}
-		if revision == 0 {
-			revision = response.Header.Revision
-		}
-		for _, item := range response.items() {
-			exists[item.Key], page["key"] = true, []byte(item.Key+"\x00")
+		for _, item := range page.Kvs {
+			exists[item.Key] = true
 			if old := c.items[item.Key]; old.ModRevision != item.ModRevision || !bytes.Equal(old.Value, item.Value) {
 				changes = append(changes, Event{Key: item.Key, Value: item.Value, Revision: item.ModRevision})
 			}
 		}
-		more = response.More
 	}
 	for _, key := range sortedKeys(c.items) {
 		if !exists[key] {
-			changes = append(changes, Event{Key: key, Deleted: true, Revision: revision})
+			changes = append(changes, Event{Key: key, Deleted: true, Revision: pages.revision})
 		}
 	}
-	c.apply(ctx, changes, revision)
+	c.apply(ctx, changes, pages.revision)
 	return first, nil
 }
 

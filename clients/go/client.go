@@ -49,7 +49,7 @@ type Config struct {
 	Timeout time.Duration
 	// Logf gets the failures that no caller can receive. It must not block. The default is log.Printf.
 	Logf func(format string, arguments ...any)
-	// EndRecipesOnRefusal lets a refusal end Lead, OncePer and Observe also after their start.
+	// EndRecipesOnRefusal lets a refusal end Lead, Share, OncePer and Observe also after their start.
 	EndRecipesOnRefusal bool
 }
 

@@ -48,7 +48,7 @@ func (c *Client) newConsulRequest(e effect, method, path string, body object) *r
 
 // receiveConsul decodes the whole body into response, and stores the answer's index in the request.
 func (s *stream) receiveConsul(response any) *Error {
-	var body io.Reader = s.lines
+	var body io.Reader = s
 	if s.header.Get("Content-Encoding") == "gzip" {
 		unzipped, err := gzip.NewReader(body)
 		if err != nil {

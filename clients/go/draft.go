@@ -36,15 +36,6 @@ type spaceDraft struct {
 	fences       []Token
 }
 
-type partResponse struct {
-	SpaceID       uint64 `json:"space_id,string"`
-	Revision      int64  `json:",string"`
-	ResponsesLost bool   `json:"responses_lost"`
-	Responses     []struct {
-		Range rangeResponse `json:"response_range"`
-	}
-}
-
 // Transact runs f, and commits its writes in all spaces atomically. If a key that f read has changed, f runs again, so
 // it should have no other effects. If f returns an error, nothing is written, and Transact returns that error.
 //
@@ -159,14 +150,14 @@ func (d *Draft) read(space string, keys object) ([]KeyValue, int64, *Error) {
 		}
 	}
 	responses := d.run(repeatable, "", parts)
-	if d.failure == nil && (len(responses) == 0 || responses[0].ResponsesLost || len(responses[0].Responses) == 0) {
+	if d.failure == nil && (len(responses) == 0 || responses[0].ResponsesLost || responses[0].Range == nil) {
 		d.failure = newError(CodeResourceExhausted, "that is too much to read in one request")
 	}
 	if d.failure != nil {
 		return nil, 0, d.failure
 	}
 	d.space(space).id = responses[0].SpaceID
-	return responses[0].Responses[0].Range.items(), responses[0].Revision, nil
+	return responses[0].Range.Kvs, responses[0].Revision, nil
 }
 
 func (d *Draft) commit() {
@@ -186,10 +177,7 @@ func (d *Draft) run(e effect, id string, parts []object) []partResponse {
 	if d.failure != nil {
 		return nil
 	}
-	var response struct {
-		Succeeded bool
-		Parts     []partResponse
-	}
+	var response runResponse
 	r := d.client.newRequest(e, "dtx/run", object{"id": id, "parts": parts})
 	d.failure = d.client.retry(d.ctx, r, func() (err *Error) {
 		for _, part := range parts {

@@ -40,8 +40,8 @@ var (
 	ErrNotFound = errors.New("quorate: not found")
 	// ErrFenced means that a fencing token is stale, or that a guarded key needs one.
 	ErrFenced = errors.New("quorate: fenced")
-	// ErrCompacted means that the history that a watch needs was compacted, or replaced by a restore. Read the keys
-	// again, and watch from there.
+	// ErrCompacted means that the history that a watch or a scan needs was compacted, or replaced by a restore. Read
+	// the keys again, and watch from there.
 	ErrCompacted = errors.New("quorate: the history was compacted")
 	// ErrLockBusy means that a lock was not granted within the time of WithWait.
 	ErrLockBusy = errors.New("quorate: the lock is held")
@@ -51,6 +51,9 @@ var (
 	ErrLockLost = errors.New("quorate: the lock was lost")
 	// ErrAborted means that a transaction changed nothing, because of a conflict, a stale token or a database.
 	ErrAborted = errors.New("quorate: the transaction was aborted")
+	// ErrConflict means that a Tx was aborted because a key that it read with Get has changed. Run the whole
+	// transaction again. The error also matches ErrAborted.
+	ErrConflict = errors.New("quorate: a key that the transaction read has changed")
 	// ErrPartialRollback means that a transaction was aborted, but that some of its changes may remain in a database.
 	// The error also matches ErrOutcomeUnknown, and never ErrAborted.
 	ErrPartialRollback = errors.New("quorate: changes may remain in a database")
@@ -88,7 +91,7 @@ func (e *Error) Is(target error) bool {
 	case e.MayHaveHappened:
 		return target == ErrOutcomeUnknown || target == ErrPartialRollback && e.kind == target
 	case e.kind != nil:
-		return target == e.kind
+		return target == e.kind || target == ErrAborted && e.kind == ErrConflict
 	case e.unanswered():
 		return target == ErrUnavailable
 	default:

@@ -3,7 +3,6 @@ package quorate
 // This file sends single requests to one member's JSON gateway. retry.go adds retries and login.
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -12,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -22,6 +22,7 @@ const (
 	minSilenceLimit   = 2500 * time.Millisecond
 	maxSilenceLimit   = 20 * time.Second
 	writeSilenceLimit = 8 * time.Second
+	maxRefusalBytes   = 1 << 20
 )
 
 // These HTTP statuses refuse a request's target or size. A proxy may send others after forwarding the request.
@@ -71,7 +72,10 @@ func (r *request) header() http.Header {
 	return header
 }
 
-// stream is an open response, whose lines are JSON messages or empty heartbeats.
+// buffers keeps the decoders' buffers of finished requests for later ones.
+var buffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// stream is an open response, which consists of JSON messages, and of empty lines as heartbeats.
 type stream struct {
 	client  *Client
 	conn    *connection
@@ -82,7 +86,7 @@ type stream struct {
 	body    io.ReadCloser
 	status  int
 	header  http.Header
-	lines   *bufio.Reader
+	decoder decoder
 	silence atomic.Int64 // How long the current read has waited, in nanoseconds.
 	paused  atomic.Bool  // Nothing reads the stream, so silence means nothing.
 	silent  atomic.Bool  // The monitor has ended the stream.
@@ -98,11 +102,11 @@ func (c *Client) exchange(ctx context.Context, conn *connection, r *request, res
 	if c.speaksConsul() {
 		err = s.receiveConsul(response)
 	} else {
-		err = s.receive(response)
+		err = s.receiveOnly(response)
 	}
 	if err != nil && err.Code == CodeUnavailable {
 		s.close()
-	} else if _, unread := io.Copy(io.Discard, s.lines); unread != nil || s.ctx.Err() != nil {
+	} else if _, unread := io.Copy(io.Discard, s); unread != nil || s.ctx.Err() != nil {
 		s.close()
 	} else {
 		c.pool.put(s.conn)
@@ -145,7 +149,7 @@ func (c *Client) open(ctx context.Context, conn *connection, r *request) (*strea
 		return nil, s.broken(err, connected.Load() && !errors.Is(err, errConnectionClosed))
 	}
 	conn.dialed.Store(!response.Close) // Behind a proxy without keep-alive, each request needs a new socket.
-	s.body, s.status, s.header, s.lines = response.Body, response.StatusCode, response.Header, bufio.NewReader(s)
+	s.body, s.status, s.header, s.decoder.source = response.Body, response.StatusCode, response.Header, s
 	return s, nil
 }
 
@@ -179,30 +183,47 @@ func (s *stream) monitor(limit time.Duration) {
 
 // receive decodes the next message into response.
 func (s *stream) receive(response any) *Error {
-	line, err := s.lines.ReadBytes('\n')
-	for err == nil && s.status == http.StatusOK && len(bytes.TrimSpace(line)) == 0 {
-		line, err = s.lines.ReadBytes('\n')
+	var failure []byte
+	var err error
+	if s.status == http.StatusOK {
+		failure = s.decoder.response(response)
+		err = s.decoder.err
+	} else {
+		failure, err = io.ReadAll(io.LimitReader(s, maxRefusalBytes))
 	}
-	if err != nil && (err != io.EOF || len(line) == 0) {
+	if err != nil {
 		return s.broken(err, true)
 	}
-	if s.status != http.StatusOK || bytes.HasPrefix(line, []byte(`{"error":`)) {
-		refusal := s.refusal(line)
-		if refusal.Code == CodeUnavailable {
-			s.client.pool.failOver(s.conn)
-		}
-		return refusal
+	if s.status == http.StatusOK && failure == nil {
+		return nil
 	}
-	if bytes.HasPrefix(line, []byte(`{"result":`)) {
-		response = &struct{ Result any }{response}
+
+	refusal := s.refusal(failure)
+	if refusal.Code == CodeUnavailable {
+		s.client.pool.failOver(s.conn)
 	}
-	if err := json.Unmarshal(line, response); err != nil {
+	return refusal
+}
+
+// receiveOnly is like receive, for a response that has only one message.
+func (s *stream) receiveOnly(response any) *Error {
+	buffer := buffers.Get().(*[]byte)
+	s.decoder.data = (*buffer)[:0]
+	defer func() {
+		*buffer, s.decoder.data = s.decoder.data, nil
+		buffers.Put(buffer)
+	}()
+
+	if err := s.receive(response); err != nil {
+		return err
+	}
+	if err := s.decoder.finish(); err != nil {
 		return s.broken(err, true)
 	}
 	return nil
 }
 
-func (s *stream) refusal(line []byte) *Error {
+func (s *stream) refusal(text []byte) *Error {
 	type status struct {
 		Code            Code
 		StreamCode      Code `json:"grpc_code"`
@@ -210,14 +231,10 @@ func (s *stream) refusal(line []byte) *Error {
 		MayHaveHappened *bool `json:"may_have_happened"`
 	}
 	var found status
-	var target any = &found
-	if s.status == http.StatusOK { // The error ends a stream.
-		target = &struct{ Error any }{&found}
-	}
-	parsed := json.Unmarshal(line, target) == nil
+	parsed := json.Unmarshal(text, &found) == nil
 	code := found.Code + found.StreamCode
 	if !parsed || code < CodeCanceled || code > CodeUnauthenticated { // A proxy's JSON may have an HTTP status as its code.
-		return s.httpError(line)
+		return s.httpError(text)
 	}
 	err := newError(code, found.Message)
 	err.reason = found.Reason

@@ -233,6 +233,12 @@ func (l *Lock) stateLocked() LockState {
 	return state
 }
 
+func (l *Lock) lose(reason *Error) {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	l.loseLocked(reason)
+}
+
 // loseLocked does not release the lock, because its holder may still be stopping.
 func (l *Lock) loseLocked(reason *Error) {
 	if l.session.locks[l] {

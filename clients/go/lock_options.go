@@ -73,7 +73,7 @@ func WithMaxHold(limit time.Duration) LockOption { return func(o *lockOptions) {
 // WithOnChange calls f when the lock is InDoubt, Held again, or Lost. The calls run in order, on their own goroutine.
 func WithOnChange(f func(LockState)) LockOption { return func(o *lockOptions) { o.onChange = f } }
 
-// WithStatus makes Lead or OncePer report its state in status.
+// WithStatus makes Lead, Share or OncePer report its state in status.
 func WithStatus(status *RecipeStatus) LockOption { return func(o *lockOptions) { o.status = status } }
 
 // WithOffset makes each period of OncePer begin that much later.

@@ -5,6 +5,7 @@ package quorate
 import (
 	"context"
 	"errors"
+	"sort"
 	"sync"
 	"time"
 )
@@ -27,12 +28,13 @@ func (s RecipeState) String() string {
 	return [...]string{"starting", "working", "retrying", "ended"}[s]
 }
 
-// RecipeStatus receives the state of Lead or OncePer, through WithStatus. It is safe for concurrent use.
+// RecipeStatus receives the state of Lead, Share or OncePer, through WithStatus. It is safe for concurrent use.
 type RecipeStatus struct {
 	mu      sync.Mutex
 	state   RecipeState
 	failure *Error
-	lock    *Lock // The last one that the recipe was granted.
+	lock    *Lock        // The last one that the recipe was granted.
+	running map[int]bool // The partitions of Share.
 }
 
 // State returns the recipe's state.
@@ -51,6 +53,33 @@ func (s *RecipeStatus) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failure.orNil()
+}
+
+// Partitions returns the partitions that Share runs now, sorted. A partition counts until its function has stopped as
+// asked, and so also during the pause before a function is started again.
+func (s *RecipeStatus) Partitions() []int {
+	s.mu.Lock()
+	partitions := make([]int, 0, len(s.running))
+	for partition := range s.running {
+		partitions = append(partitions, partition)
+	}
+	s.mu.Unlock()
+
+	sort.Ints(partitions)
+	return partitions
+}
+
+func (s *RecipeStatus) setRunning(partition int, running bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running == nil {
+		s.running = map[int]bool{}
+	}
+	if running {
+		s.running[partition] = true
+	} else {
+		delete(s.running, partition)
+	}
 }
 
 func (s *RecipeStatus) set(state RecipeState, failure *Error, lock *Lock) {
@@ -105,7 +134,7 @@ func (c *Client) repeat(ctx context.Context, status *RecipeStatus, step func(con
 	for ctx.Err() == nil {
 		start := time.Now()
 		err := step(ctx)
-		if err != nil && err.permanent() && (status.State() == Starting || c.endsOnRefusal) {
+		if c.endsRecipe(err, status) {
 			status.set(Ended, err, nil)
 			return err
 		}
@@ -119,6 +148,11 @@ func (c *Client) repeat(ctx context.Context, status *RecipeStatus, step func(con
 	}
 	status.set(Ended, nil, nil)
 	return c.interruption(ctx)
+}
+
+// endsRecipe reports whether err is a refusal that a blocking recipe must return.
+func (c *Client) endsRecipe(err *Error, status *RecipeStatus) bool {
+	return err != nil && err.permanent() && (status.State() == Starting || c.endsOnRefusal)
 }
 
 // maintain repeats step in the background until the returned function or Close stops it, and then calls cleanUp. It

@@ -48,7 +48,7 @@ func (c *Client) requireRecovery(ctx context.Context, database string) *Error {
 			return err
 		}
 		keys, hasList := map[string]bool{}, false
-		for _, item := range found.items() {
+		for _, item := range found.Kvs {
 			keys[item.Key] = true
 			hasList = hasList || strings.HasPrefix(item.Key, recoveredPrefix)
 		}

@@ -118,22 +118,22 @@ func (r *Registration) claimKey(ctx context.Context, s *session) (responseHeader
 		if err := c.do(ctx, c.newRequest(repeatable, "kv/range", keyRange(r.key, false)), &read); err != nil {
 			return read.Header, err
 		}
-		var item wireKeyValue
-		exists := len(read.Kvs) > 0
+		var item KeyValue
+		exists, lease := len(read.Kvs) > 0, read.LastLease
 		if exists {
 			item = read.Kvs[0]
 		}
-		if exists && item.Lease == 0 && r.replaceableLease == nil {
+		if exists && lease == 0 && r.replaceableLease == nil {
 			message := fmt.Sprintf("the key %q is permanent, and a registration would delete it at its end", r.key)
 			return read.Header, newError(CodeInvalidArgument, message)
 		}
 
-		owns := item.Lease == s.lease
+		owns := lease == s.lease
 		r.ownsKey.Store(owns)
 		if owns || r.replaceableLease == nil {
-			r.replaceableLease = &item.Lease
+			r.replaceableLease = &lease
 		}
-		mayWrite := !exists || item.Lease != 0 && item.Lease == *r.replaceableLease
+		mayWrite := !exists || lease != 0 && lease == *r.replaceableLease
 		if !mayWrite || owns && bytes.Equal(item.Value, *r.value.Load()) {
 			return read.Header, nil
 		}
@@ -168,9 +168,5 @@ func (r *Registration) revoke() *Error {
 		return nil
 	}
 	s.end()
-	err := r.client.call(context.Background(), deduplicated, "lease/revoke", object{"ID": s.lease}, &struct{}{})
-	if err != nil && err.Code == CodeNotFound {
-		return nil
-	}
-	return err
+	return r.client.revokeLease(context.Background(), s.lease)
 }

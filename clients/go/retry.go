@@ -53,6 +53,14 @@ func (c *Client) send(ctx context.Context, conn *connection, r *request, respons
 	return err
 }
 
+// openStream is open with a login.
+func (c *Client) openStream(ctx context.Context, r *request) (_ *stream, err *Error) {
+	if r.token, err = c.authToken(ctx, r, c.space); err != nil {
+		return nil, err
+	}
+	return c.open(ctx, nil, r)
+}
+
 // retry calls attempt until it succeeds, ctx ends, or another attempt would be useless or unsafe.
 func (c *Client) retry(ctx context.Context, r *request, attempt func() *Error) *Error {
 	var last *Error

@@ -57,17 +57,33 @@ func (c *Client) sharedSession(ctx context.Context, ttl time.Duration) (*session
 	return sessions.get(ctx, c)
 }
 
-func (c *Client) openSession(ctx context.Context, ttl time.Duration, pinned bool) (*session, *Error) {
+// grantLease rounds ttl up to whole seconds. It also returns when the successful request was sent, by bootTime.
+func (c *Client) grantLease(ctx context.Context, ttl time.Duration) (lease int64, sentAt time.Duration, err *Error) {
 	var response struct {
 		ID int64 `json:",string"`
 	}
-	r := c.newRequest(repeatable, "lease/grant", object{"TTL": ttl / time.Second})
-	if err := c.do(ctx, r, &response); err != nil {
+	r := c.newRequest(repeatable, "lease/grant", object{"TTL": (ttl-1)/time.Second + 1})
+	err = c.do(ctx, r, &response)
+	return response.ID, r.sentAt, err
+}
+
+// revokeLease also succeeds if the lease has ended.
+func (c *Client) revokeLease(ctx context.Context, lease int64) *Error {
+	err := c.call(ctx, deduplicated, "lease/revoke", object{"ID": lease}, &struct{}{})
+	if err != nil && err.Code == CodeNotFound {
+		return nil
+	}
+	return err
+}
+
+func (c *Client) openSession(ctx context.Context, ttl time.Duration, pinned bool) (*session, *Error) {
+	lease, sentAt, err := c.grantLease(ctx, ttl)
+	if err != nil {
 		return nil, err
 	}
-	s := &session{client: c, lease: response.ID, ttl: ttl, timer: time.NewTimer(0), locks: map[*Lock]bool{},
-		pinned: pinned, renewedAt: r.sentAt, renewAt: r.sentAt + ttl/4}
-	s.lastRenewal.Store(int64(r.sentAt))
+	s := &session{client: c, lease: lease, ttl: ttl, timer: time.NewTimer(0), locks: map[*Lock]bool{},
+		pinned: pinned, renewedAt: sentAt, renewAt: sentAt + ttl/4}
+	s.lastRenewal.Store(int64(sentAt))
 	s.ctx, s.end = context.WithCancel(c.closed)
 	go func() {
 		defer s.timer.Stop()

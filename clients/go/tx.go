@@ -43,7 +43,8 @@ type Tx struct {
 	start     time.Time
 	limit     time.Duration
 	databases map[string]Database // Those whose branch has started.
-	compares  []object
+	compares  []object            // Those of Expect and Fence.
+	reads     map[string]KeyValue // The results of Get. A missing key has the mod revision zero.
 	writes    writeSet
 	pending   []string
 	partial   []string // The databases in which changes may have survived the rollback.
@@ -72,7 +73,7 @@ func (c *Client) Begin(ctx context.Context, databases map[string]Database, optio
 	}
 
 	tx := &Tx{client: c, id: newTransactionID(), start: time.Now(), limit: defaultTransactionLimit,
-		databases: map[string]Database{}, compares: []object{}, writes: writeSet{}}
+		databases: map[string]Database{}, reads: map[string]KeyValue{}, writes: writeSet{}}
 	ownID := options != nil && options.ID != ""
 	if ownID {
 		tx.id = options.ID
@@ -122,6 +123,34 @@ func (tx *Tx) ID() string { return tx.id }
 // recovery ends the branches.
 func (tx *Tx) Pending() []string { return tx.pending }
 
+// Get returns a key's value, as the transaction's own writes have left it. If the key does not exist, the error matches
+// ErrNotFound. A repeated Get has the same result. If another client changes the key before the commit, Commit fails
+// with ErrConflict.
+func (tx *Tx) Get(ctx context.Context, key string) ([]byte, error) {
+	if tx.ended {
+		return nil, sql.ErrTxDone
+	}
+	if value, written := tx.writes[key]; written {
+		if value == nil {
+			return nil, keyNotFound(key)
+		}
+		return copyOf(value), nil
+	}
+
+	item, known := tx.reads[key]
+	if !known {
+		var err error
+		if item, err = tx.client.Get(ctx, key); err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+		tx.reads[key] = item
+	}
+	if item.ModRevision == 0 {
+		return nil, keyNotFound(key)
+	}
+	return copyOf(item.Value), nil
+}
+
 // Put writes a key at the commit.
 func (tx *Tx) Put(key string, value []byte) { tx.writes[key] = copyOf(value) }
 
@@ -143,8 +172,8 @@ func (tx *Tx) Fence(token Token) {
 }
 
 // Commit commits all databases and keys. Its error matches ErrAborted if nothing has changed, ErrPartialRollback if
-// changes may have survived an abort, and otherwise ErrOutcomeUnknown. After the transaction has ended, Commit returns
-// sql.ErrTxDone.
+// changes may have survived an abort, and otherwise ErrOutcomeUnknown. An abort that is worth a retry also matches
+// ErrConflict. After the transaction has ended, Commit returns sql.ErrTxDone.
 func (tx *Tx) Commit(ctx context.Context) error {
 	if tx.ended {
 		return sql.ErrTxDone
@@ -159,7 +188,7 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	}
 	tx.ended = true // From here on, Rollback must not touch the branches.
 	var decided decision
-	body := object{"id": tx.id, "attempt": tx.attempt, "compare": tx.compares, "success": tx.writes.operations()}
+	body := object{"id": tx.id, "attempt": tx.attempt, "compare": tx.allCompares(), "success": tx.writes.operations()}
 	reason := "another client decided it"
 	if err := tx.client.call(ctx, deduplicated, "dtx/decide", body, &decided); err != nil {
 		decided, reason = tx.abort(context.Background(), err.Message), err.Message
@@ -171,10 +200,34 @@ func (tx *Tx) Commit(ctx context.Context) error {
 	case Committed:
 		return nil
 	case Aborted:
+		if decided.ComparesFailed && len(tx.partial) == 0 && tx.failedOnReads(ctx) {
+			return tx.aborted("a key that it read has changed", nil).as(ErrConflict)
+		}
 		return tx.aborted(reason, nil)
 	default:
 		return &Error{Code: CodeUnavailable, Message: "transaction " + tx.id + ": " + reason, MayHaveHappened: true}
 	}
+}
+
+func (tx *Tx) allCompares() []object {
+	compares := append([]object{}, tx.compares...)
+	for _, key := range sortedKeys(tx.reads) {
+		compares = append(compares, hasRevision(key, tx.reads[key].ModRevision))
+	}
+	return compares
+}
+
+// failedOnReads reports whether the keys of Get explain why the compares have failed. The decision does not name the
+// compare. A stale token must not count as a conflict, because the caller would retry forever.
+func (tx *Tx) failedOnReads(ctx context.Context) bool {
+	if len(tx.reads) == 0 || len(tx.compares) == 0 {
+		return len(tx.reads) > 0
+	}
+
+	// If the check fails, the caller's retry repeats it.
+	var others writeResponse
+	err := tx.client.doWithin(ctx, tx.client.timeout, tx.client.newRequest(repeatable, "kv/txn", object{"compare": tx.compares}), &others)
+	return err != nil && !err.permanent() || others.Succeeded
 }
 
 // prepare does not let ctx interrupt the database. The driver would close the connection, and the branch could stay
@@ -220,7 +273,7 @@ func (tx *Tx) fail(database string, cause error) error {
 	return tx.aborted(reason, cause)
 }
 
-func (tx *Tx) aborted(reason string, cause error) error {
+func (tx *Tx) aborted(reason string, cause error) *Error {
 	message := fmt.Sprintf("transaction %s was aborted: %s", tx.id, reason)
 	if len(tx.partial) > 0 {
 		message += "; changes may remain in " + strings.Join(tx.partial, " and ")

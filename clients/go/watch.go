@@ -25,26 +25,19 @@ type Watcher struct {
 	cancel       context.CancelFunc
 	keys         object
 	nextRevision int64
-	stream       *stream        // Nil while the watcher is disconnected.
-	createdAt    int64          // The member's revision when the stream was opened.
-	seen         responseHeader // The cluster that the watch has followed, and its highest known revision.
-	historyID    uint64         // Zero until a member has reported one.
-	events       []Event
-	forwarding   sync.Once
-	channel      chan Event
-	failure      atomic.Pointer[Error]
+	stream       *stream // Nil while the watcher is disconnected.
+	createdAt    int64   // The member's revision when the stream was opened.
+	history
+	events     []Event
+	forwarding sync.Once
+	channel    chan Event
+	failure    atomic.Pointer[Error]
 }
 
-type watchResponse struct {
-	Header          responseHeader
-	HistoryID       uint64 `json:"history_id,string"`
-	Canceled        bool
-	CancelReason    string `json:"cancel_reason"`
-	CompactRevision int64  `json:"compact_revision,string"`
-	Events          []struct {
-		Type string
-		Kv   wireKeyValue
-	}
+// history identifies the sequence of revisions that a watch has followed.
+type history struct {
+	seen      responseHeader // The cluster, and its highest known revision.
+	historyID uint64         // Zero until a member has reported one.
 }
 
 // Watch starts to watch a key, until ctx is done or the Watcher is closed. If fromRevision is zero, it reports the
@@ -161,10 +154,7 @@ func (w *Watcher) connect() *Error {
 	r := c.newRequest(longPoll, "watch", object{"create_request": w.keys})
 	var created watchResponse
 	err := c.retry(w.ctx, r, func() (err *Error) {
-		if r.token, err = c.authToken(w.ctx, r, c.space); err != nil {
-			return err
-		}
-		if w.stream, err = c.open(w.ctx, nil, r); err != nil {
+		if w.stream, err = c.openStream(w.ctx, r); err != nil {
 			return err
 		}
 		created, err = w.receive()
@@ -190,7 +180,7 @@ func (w *Watcher) connect() *Error {
 // cluster's id, or in a revision that has gone back.
 func (w *Watcher) checkHistory(created watchResponse) *Error {
 	c, replaced := w.client, newError(CodeOutOfRange, "the store has another history now, as after a restore").as(ErrCompacted)
-	isOtherCluster := w.seen.ClusterID != "" && w.seen.ClusterID != created.Header.ClusterID
+	isOtherCluster := w.seen.ClusterID != 0 && w.seen.ClusterID != created.Header.ClusterID
 	isOtherHistory := w.historyID != 0 && created.HistoryID != 0 && w.historyID != created.HistoryID
 	if isOtherCluster || isOtherHistory {
 		return replaced
@@ -214,16 +204,18 @@ func (w *Watcher) checkHistory(created watchResponse) *Error {
 	return nil
 }
 
-// read processes one message of the open stream.
+// read processes one message of the open stream. All earlier events must have been taken.
 func (w *Watcher) read() *Error {
 	response, err := w.receive()
 	if err != nil {
 		return err
 	}
 	seen := response.Header.Revision // A response without events reports progress.
-	for _, event := range response.Events {
-		seen = event.Kv.ModRevision
-		w.events = append(w.events, Event{string(event.Kv.Key), event.Kv.Value, event.Type == "DELETE", seen})
+	w.events = response.Events
+	if len(w.events) > 0 {
+		seen = w.events[len(w.events)-1].Revision
+	} else {
+		w.stream.decoder.shrink()
 	}
 	if response.Header.Revision > w.seen.Revision {
 		w.seen.Revision = response.Header.Revision

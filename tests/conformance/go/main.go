@@ -251,12 +251,15 @@ func run(command string, a []string) (result any, err error) {
 	case "bench":
 		return bench(a[0], number(a[1]), number(a[2])), nil
 	}
-	return runRecipe(command, a)
+	return runBasic(command, a)
 }
 
 func kindOf(err error) string {
 	if errors.Is(err, quorate.ErrPartialRollback) { // It also matches ErrOutcomeUnknown.
 		return "partial"
+	}
+	if errors.Is(err, quorate.ErrConflict) { // It also matches ErrAborted.
+		return "conflict"
 	}
 	for kind, target := range kinds {
 		if errors.Is(err, target) {
