@@ -29,12 +29,14 @@ import javax.sql.XAConnection;
 import org.postgresql.xa.PGXADataSource;
 import quorate.Cache;
 import quorate.Code;
+import quorate.ConflictException;
 import quorate.Credentials;
 import quorate.Database;
 import quorate.Event;
 import quorate.FencedLock;
 import quorate.Group;
 import quorate.Instance;
+import quorate.KeyValue;
 import quorate.Leader;
 import quorate.Listing;
 import quorate.LockOptions;
@@ -44,10 +46,12 @@ import quorate.QuorateException;
 import quorate.Recipe;
 import quorate.Registration;
 import quorate.Run;
+import quorate.Scan;
 import quorate.Schedule;
 import quorate.Service;
 import quorate.ServiceFollower;
 import quorate.ServiceRegistration;
+import quorate.Share;
 import quorate.Token;
 import quorate.Transaction;
 import quorate.Watch;
@@ -66,8 +70,12 @@ final class Driver {
 
   private final QuorateClient client;
   private final Map<String, FencedLock> locks = new HashMap<>();
+  private final CompletableFuture<Void> unstuck = new CompletableFuture<>();
   private volatile boolean closing;
   private Watch watch;
+  private Scan scan;
+  private Share share;
+  private Transaction transaction;
   private Group group;
   private Cache cache;
   private ServiceFollower follower;
@@ -102,6 +110,10 @@ final class Driver {
     for (String line; (line = in.readLine()) != null; ) {
       try {
         OUT.println("ok " + driver.run(line.split(" ")));
+      } catch (IllegalArgumentException e) {
+        OUT.println("error other " + e.getMessage());
+      } catch (ConflictException e) {
+        OUT.println("error conflict " + e.getMessage());
       } catch (QuorateException e) {
         String other = e.code() == Code.PERMISSION_DENIED ? "denied" : "other";
         String kind = KINDS.getOrDefault(e.getClass().getSimpleName(), other);
@@ -153,6 +165,10 @@ final class Driver {
     return leader.value() + " " + leader.token().number();
   }
 
+  private static String describe(KeyValue item) {
+    return item.key() + " " + item.text();
+  }
+
   private Token[] tokens(String lock) {
     return lock.equals("-") ? new Token[0] : new Token[] {locks.get(lock).token()};
   }
@@ -175,6 +191,14 @@ final class Driver {
       case "put": return client.put(a[1], a[2], tokens(a[3]));
       case "delete": return client.delete(a[1], tokens(a[2])) ? 1 : 0;
       case "cas": return client.compareAndSwap(a[1], Long.parseLong(a[2]), a[3], tokens(a[4])) ? 1 : 0;
+      case "increment": return client.increment(a[1], Long.parseLong(a[2]), tokens(a[3]));
+      case "put-ttl": return client.put(a[1], a[2], seconds(a[3]), tokens(a[4]));
+      case "delete-prefix": return client.deletePrefix(optional(a[1]), tokens(a[2]));
+      case "scan-begin": return beginScan(a[1]);
+      case "scan-rest": return finishScan();
+      case "tx-get": return beginAndGet(a[1], a[2]);
+      case "tx-put": return putAndCommit(a[1], a[2]);
+      case "partitions": return share.partitions().stream().map(String::valueOf).collect(Collectors.joining(" "));
       case "next": return next();
       case "claim": return claim(a[1], a[2]);
       case "sell": return sell(a[1], a[2], a[3], a[4], a[5], a[6]);
@@ -219,6 +243,12 @@ final class Driver {
         new ProcessBuilder("kill", "-STOP", threadId).start().onExit().join();
         OUT.println(run.isStopping() ? "event stop" : "event go on");
       });
+      case "share" -> {
+        share = client.share(a[1], Integer.parseInt(a[2]), "driver", seconds(a[3]), (partition, run) -> work(partition, run, a[4]));
+        recipe = share;
+      }
+      case "unstick" -> unstuck.complete(null);
+      case "close-share" -> share.close();
       case "set-value" -> ((Registration) recipe).setValue(a[1]);
       case "observe" -> client.observe(a[1], leader -> OUT.println("event leader " + leader.map(Leader::value).orElse("-")));
       case "join" -> {
@@ -245,7 +275,7 @@ final class Driver {
       case "close-service" -> recipe.close();
       case "churn" -> churn();
       case "connect" -> connect(a[1], a[2]);
-      default -> throw new IllegalArgumentException(a[0]);
+      default -> throw new UnsupportedOperationException(a[0]);
     }
   }
 
@@ -388,6 +418,53 @@ final class Driver {
     } finally {
       OUT.println("event stopped");
     }
+  }
+
+  private void work(int partition, Run run, String mode) {
+    OUT.println("event start " + partition + " " + run.token().number());
+    try {
+      if (mode.equals("failing")) {
+        throw new IllegalStateException("on purpose");
+      }
+      Thread.sleep(ENDLESS.toMillis());
+    } catch (InterruptedException e) {
+      if (mode.equals("stuck")) {
+        OUT.println("event asked " + partition);
+        unstuck.join();
+      }
+    } finally {
+      OUT.println("event stop " + partition + " " + run.token().number());
+    }
+  }
+
+  private String beginScan(String prefix) {
+    scan = client.scan(prefix);
+    return scan.hasNext() ? describe(scan.next()) : "";
+  }
+
+  private String finishScan() {
+    int count = 0;
+    KeyValue last = null;
+    for (KeyValue item : scan) {
+      count++;
+      last = item;
+    }
+    return last == null ? "0" : count + " " + describe(last);
+  }
+
+  private String beginAndGet(String key, String row) throws SQLException {
+    transaction = client.begin(Map.of("orders", ordersParticipant), null, TIMEOUT);
+    try (Statement inOrders = orders.createStatement()) {
+      inOrders.execute("UPDATE account SET amount = amount + 1 WHERE id = " + row);
+    }
+    return transaction.getText(key).orElse("-");
+  }
+
+  private String putAndCommit(String key, String value) {
+    transaction.put(key, value);
+    String seen = transaction.getText(key).orElse("-");
+    transaction.commit();
+    return seen;
   }
 
   private String cached() {

@@ -10,6 +10,7 @@ import javax.persistence.Table;
 import javax.sql.DataSource;
 import org.springframework.dao.DataAccessException;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
+import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.orm.jpa.EntityManagerHolder;
@@ -24,7 +25,10 @@ import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.support.TransactionSynchronizationAdapter;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
+import quorate.FencedLock;
 import quorate.QuorateClient;
+import quorate.Token;
+import quorate.Transaction;
 import quorate.spring.QuorateTransactionManager;
 
 /** Usage: SpringCases ENDPOINTS ORDERS_URL STOCK_URL FIRST_ROW */
@@ -55,6 +59,7 @@ final class SpringCases {
   public static void main(String[] arguments) throws Exception {
     SpringCases cases = new SpringCases(arguments);
     cases.commitsAndAborts();
+    cases.reportsAConflictButNotAStaleTokenAsRetryable();
     cases.honoursOrRefusesEachPropagation();
     cases.refusesJpaUnlessReadOnly(arguments[1]);
     cases.givesTheConnectionsBackAsTheyCame();
@@ -121,6 +126,39 @@ final class SpringCases {
       }));
       checkRow(row, false);
     }
+  }
+
+  private void reportsAConflictButNotAStaleTokenAsRetryable() {
+    String key = "spring/read/" + row;
+    Token token;
+    try (FencedLock lock = client.lock(key)) {
+      token = lock.token();
+      fails(OptimisticLockingFailureException.class, () -> required(() -> {
+        write();
+        manager.current().fence(token);
+        check(manager.current().get(key).isEmpty(), "the missing key");
+        client.put(key, "other");
+        check(manager.current().get(key).isEmpty(), "the repeated get");
+      }));
+      checkRow(row, false);
+    }
+
+    Runnable takeKey = () -> {
+      write();
+      Transaction transaction = manager.current();
+      check(transaction.getText(key).orElseThrow().equals("other"), "the other client's value");
+      transaction.delete(key);
+      check(transaction.get(key).isEmpty(), "the transaction's own deletion");
+    };
+    fails(UnexpectedRollbackException.class, () -> required(() -> {
+      takeKey.run();
+      manager.current().fence(token);
+    }));
+    checkRow(row, false);
+
+    required(takeKey);
+    checkRow(row, true);
+    check(client.get(key).isEmpty(), "the deleted key");
   }
 
   private void honoursOrRefusesEachPropagation() {

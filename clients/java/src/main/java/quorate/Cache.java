@@ -2,8 +2,6 @@ package quorate;
 
 import com.google.gson.JsonObject;
 import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -15,8 +13,6 @@ import java.util.function.Consumer;
 
 /** A local copy of the keys with a prefix. It always shows one revision of the store. */
 public final class Cache extends Recipe {
-  private static final int PAGE_SIZE = 1000;
-
   private final String prefix;
   private final Consumer<Event> listener;
   private final SortedMap<String, KeyValue> items = new TreeMap<>(); // Also guards the revision.
@@ -66,10 +62,7 @@ public final class Cache extends Recipe {
     JsonObject read;
     try {
       read = list(revision);
-    } catch (QuorateException e) {
-      if (e.code() != Code.OUT_OF_RANGE) {
-        throw e;
-      }
+    } catch (CompactedException e) {
       read = list(0);
     }
 
@@ -93,25 +86,21 @@ public final class Cache extends Recipe {
    * response.
    */
   private JsonObject list(long at) {
-    JsonObject request = Json.add(Json.prefix(prefix), "limit", PAGE_SIZE, "revision", at);
+    Pages pages = new Pages(cluster, prefix, at);
     Map<String, KeyValue> missing = new TreeMap<>(items);
     List<Event> events = new ArrayList<>();
-    long listed = at;
     JsonObject first = null;
-    JsonObject page;
-    do {
-      page = cluster.call("kv/range", request, Call.Kind.REPEATABLE, lifetime);
+    while (pages.hasMore()) {
+      JsonObject page = pages.read(lifetime);
       first = first == null ? page : first;
-      listed = listed == 0 ? Json.revision(page) : listed;
-      for (JsonObject encoded : Json.objects(page, "kvs")) {
-        KeyValue item = Json.item(encoded);
+      for (KeyValue item : pages.accept(page)) {
         if (!item.equals(missing.remove(item.key()))) {
           events.add(new Event(item, false));
         }
-        byte[] key = Base64.getDecoder().decode(Json.text(encoded, "key")); // It may not be UTF-8.
-        Json.add(request, "key", Arrays.copyOf(key, key.length + 1), "revision", listed);
       }
-    } while (Json.flag(page, "more"));
+    }
+
+    long listed = pages.revision();
     for (String key : missing.keySet()) {
       events.add(new Event(new KeyValue(key, new byte[0], listed), true));
     }

@@ -4,6 +4,7 @@ import com.google.gson.JsonObject;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -86,6 +87,10 @@ final class Cluster {
     Call call = new Call(this, kind, limit);
     call.setHeader("quorate-fence", Json.fences(List.of(fences)));
     return call.send(path, body);
+  }
+
+  Optional<KeyValue> get(String key) {
+    return Json.items(call("kv/range", Json.key(key))).stream().findFirst();
   }
 
   /** Runs a cleanup that an earlier interrupt must not prevent. */

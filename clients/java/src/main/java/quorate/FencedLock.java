@@ -97,6 +97,10 @@ public final class FencedLock implements AutoCloseable {
     }
   }
 
+  long lease() {
+    return session.lease;
+  }
+
   void checkNotLost() {
     if (state() == LockState.LOST) {
       throw new LockLostException(

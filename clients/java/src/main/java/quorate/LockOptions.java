@@ -41,6 +41,10 @@ public final class LockOptions {
     return exclusive().with("mode", "SEMAPHORE", "places", permits);
   }
 
+  static LockOptions partitioned(int partitions) {
+    return exclusive().with("mode", "PARTITIONED", "places", partitions);
+  }
+
   /** Sets how long the lock stays held after this process dies: whole seconds, from 2 to 86,400. */
   public LockOptions withTtl(Duration ttl) {
     return new LockOptions(checkTtl(ttl), maxHold, listener, fields);

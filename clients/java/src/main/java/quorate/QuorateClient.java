@@ -75,7 +75,7 @@ public final class QuorateClient implements AutoCloseable {
       return this;
     }
 
-    /** Lets a refusal end a candidate, an observer or a periodic job also after its start. */
+    /** Lets a refusal end a candidate, an observer, a share or a periodic job after its start too. */
     public Builder endRecipesOnRefusal() {
       endsRecipesOnRefusal = true;
       return this;
@@ -208,6 +208,23 @@ public final class QuorateClient implements AutoCloseable {
     return new Election(cluster, name).candidate(options, task).start();
   }
 
+  /** Shares partitions with a TTL of ten seconds. */
+  public Share share(String name, int partitions, Share.Task task) {
+    return startShare(name, LockOptions.partitioned(partitions), task);
+  }
+
+  /**
+   * Shares the partitions 0 to {@code partitions - 1} among the living processes, and runs the task
+   * for each one that this process gets. A task that ends by itself is started again after a pause.
+   * If the other processes use another number of partitions, the recipe ends with a refusal.
+   *
+   * @param owner describes this process to operators
+   * @param ttl how long its partitions stay with this process after it has died
+   */
+  public Share share(String name, int partitions, String owner, Duration ttl, Share.Task task) {
+    return startShare(name, LockOptions.partitioned(partitions).withOwner(owner).withTtl(ttl), task);
+  }
+
   /** Reports the current leader or a vacancy, and then each change. */
   public Recipe observe(String name, Consumer<Optional<Leader>> listener) {
     return new Election(cluster, name).observer(listener).start();
@@ -321,12 +338,17 @@ public final class QuorateClient implements AutoCloseable {
   }
 
   public Optional<KeyValue> get(String key) {
-    return Json.items(cluster.call("kv/range", Json.key(key))).stream().findFirst();
+    return cluster.get(key);
   }
 
   public Listing getPrefix(String prefix) {
     JsonObject response = cluster.call("kv/range", Json.prefix(prefix));
     return new Listing(Json.items(response), Json.revision(response));
+  }
+
+  /** Reads the first page of the keys with a prefix. Unlike a listing, it suits any number of keys. */
+  public Scan scan(String prefix) {
+    return new Scan(cluster, prefix);
   }
 
   /**
@@ -340,6 +362,55 @@ public final class QuorateClient implements AutoCloseable {
 
   public long put(String key, String value, Token... fences) {
     return put(key, Json.utf8(value), fences);
+  }
+
+  /** Writes a key that ends after the TTL, which is rounded up to whole seconds and never renewed. */
+  public long put(String key, byte[] value, Duration ttl, Token... fences) {
+    if (ttl.compareTo(Duration.ZERO) <= 0) {
+      throw new IllegalArgumentException("the TTL must be positive");
+    }
+
+    long seconds = ttl.getNano() == 0 ? ttl.getSeconds() : ttl.getSeconds() + 1;
+    Limit limit = cluster.limit(cluster.timeout);
+    JsonObject granted =
+        cluster.call("lease/grant", Json.object("TTL", seconds), Call.Kind.REPEATABLE, limit);
+    long lease = Json.number(granted, "ID");
+    JsonObject body = Json.add(Json.key(key), "value", value, "lease", lease);
+    try {
+      return Json.revision(cluster.call("kv/put", body, Call.Kind.WRITE, limit, fences));
+    } catch (QuorateException e) {
+      if (!e.mayHaveHappened()) {
+        revokeUnused(lease, limit);
+      }
+      throw e;
+    }
+  }
+
+  public long put(String key, String value, Duration ttl, Token... fences) {
+    return put(key, Json.utf8(value), ttl, fences);
+  }
+
+  /**
+   * Adds to the decimal 64-bit integer that a key holds, and returns the new value. A missing key
+   * counts as zero. A restore lowers the value, so it is not a unique id.
+   *
+   * @throws QuorateException with FAILED_PRECONDITION if the value is no such integer, or overflows
+   */
+  public long increment(String key, long by, Token... fences) {
+    return Json.number(write("kv/increment", Json.add(Json.key(key), "by", by), fences), "value");
+  }
+
+  /** Adds one. */
+  public long increment(String key, Token... fences) {
+    return increment(key, 1, fences);
+  }
+
+  /** Deletes all keys with a prefix atomically, and returns their number. */
+  public long deletePrefix(String prefix, Token... fences) {
+    if (prefix.isEmpty()) {
+      throw new IllegalArgumentException("an empty prefix would delete all keys");
+    }
+    return Json.number(write("kv/deleterange", Json.prefix(prefix), fences), "deleted");
   }
 
   /** Deletes a key, and returns whether it existed. */
@@ -427,6 +498,20 @@ public final class QuorateClient implements AutoCloseable {
       throw new QuorateException(Code.INVALID_ARGUMENT, "a service needs a name");
     }
     return consul;
+  }
+
+  private Share startShare(String name, LockOptions options, Share.Task task) {
+    Share share = new Share(cluster, name, options, task);
+    share.start();
+    return share;
+  }
+
+  private void revokeUnused(long lease, Limit limit) {
+    try {
+      cluster.call("lease/revoke", Json.object("ID", lease), Call.Kind.REPEATABLE, limit);
+    } catch (QuorateException e) {
+      // The lease ends with its TTL.
+    }
   }
 
   private JsonObject write(String path, JsonObject body, Token... fences) {

@@ -101,7 +101,8 @@ public abstract class Recipe implements AutoCloseable {
     established.complete(null);
   }
 
-  final boolean isCurrentThread() {
+  /** Returns whether the recipe's end would have to wait for the calling thread. */
+  boolean isCurrentThread() {
     return thread == Thread.currentThread();
   }
 
@@ -156,6 +157,21 @@ public abstract class Recipe implements AutoCloseable {
     }
   }
 
+  /** Records a failure, and pauses before the retry. Throws a failure that ends the recipe. */
+  final void pauseAfter(QuorateException e, int earlierFailures, Limit limit) {
+    boolean isNew = failure == null || !failure.getMessage().equals(e.getMessage());
+    failure = e;
+    if (e.isRefusal() && (!established.isDone() || endsOnRefusal())) {
+      throw e;
+    }
+
+    cluster.lastFailure = e.getMessage();
+    if (isNew && !lifetime.isCancelled()) {
+      Workers.warn("a recipe will try again: " + e.getMessage(), null);
+    }
+    limit.backOff(earlierFailures);
+  }
+
   private void run() {
     thread = Thread.currentThread();
     try {
@@ -180,16 +196,7 @@ public abstract class Recipe implements AutoCloseable {
         step();
         failures = 0;
       } catch (QuorateException e) {
-        boolean isNew = failure == null || !failure.getMessage().equals(e.getMessage());
-        failure = e;
-        if (e.isRefusal() && (!established.isDone() || endsOnRefusal())) {
-          throw e;
-        }
-        cluster.lastFailure = e.getMessage();
-        if (isNew && !lifetime.isCancelled()) {
-          Workers.warn("a recipe will try again: " + e.getMessage(), null);
-        }
-        lifetime.backOff(failures);
+        pauseAfter(e, failures, lifetime);
         failures++;
       }
     }

@@ -28,7 +28,7 @@ public final class Run {
     return token;
   }
 
-  /** Returns the start of the job's period, or of the leadership. */
+  /** Returns the start of the job's period. In other recipes, it is the start of this call. */
   public Instant start() {
     return start;
   }
@@ -42,11 +42,20 @@ public final class Run {
     return stopping;
   }
 
-  /** Returns "succeeded", "failed", or "interrupted" if the function was told to stop. */
+  /** Like {@link #execute(Task)}, but the timer notices when the function must stop. */
   String execute(Task task, Workers workers) {
-    String end = "succeeded";
     Runnable tick = this::isStopping;
     workers.addTick(tick);
+    try {
+      return execute(task);
+    } finally {
+      workers.removeTick(tick);
+    }
+  }
+
+  /** Returns "succeeded", "failed", or "interrupted" if the function was told to stop. */
+  String execute(Task task) {
+    String end = "succeeded";
     try {
       if (!isStopping()) {
         task.run(this);
@@ -59,7 +68,6 @@ public final class Run {
         Workers.warn("the function for " + token.lock() + " failed", e);
       }
     } finally {
-      workers.removeTick(tick);
       synchronized (this) { // No interrupt may reach the thread after the function.
         end = stopping ? "interrupted" : end;
         stopping = true;

@@ -2,12 +2,14 @@ package quorate;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
+import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * A transaction over SQL databases and keys. Closing it without a commit rolls it back. Not
@@ -23,7 +25,8 @@ public final class Transaction implements AutoCloseable {
   private Limit decisionLimit;
   private final JsonObject reference;
   private final Map<String, Database> started = new LinkedHashMap<>();
-  private final JsonArray compares = new JsonArray();
+  private final JsonArray compares = new JsonArray(); // Those of expect and fence.
+  private final Map<String, Optional<KeyValue>> reads = new LinkedHashMap<>();
   private final Map<String, byte[]> writes = new LinkedHashMap<>();
   private final List<String> pending = new ArrayList<>();
   private final List<String> remains = new ArrayList<>(); // What the rollback could not undo.
@@ -72,6 +75,23 @@ public final class Transaction implements AutoCloseable {
     return List.copyOf(pending);
   }
 
+  /**
+   * Returns a key's value, if the key exists. It sees this transaction's own writes. Otherwise it
+   * reads the key once, and the commit throws {@link ConflictException} if the key has changed since.
+   */
+  public Optional<byte[]> get(String key) {
+    checkOpen();
+    if (writes.containsKey(key)) {
+      return Optional.ofNullable(writes.get(key)).map(byte[]::clone);
+    }
+    return reads.computeIfAbsent(key, cluster::get).map(item -> item.value().clone());
+  }
+
+  /** Like {@link #get}, but returns UTF-8 text. */
+  public Optional<String> getText(String key) {
+    return get(key).map(value -> new String(value, StandardCharsets.UTF_8));
+  }
+
   public void put(String key, byte[] value) {
     checkOpen();
     writes.put(key, value.clone());
@@ -103,7 +123,8 @@ public final class Transaction implements AutoCloseable {
   /**
    * Commits all databases and keys.
    *
-   * @throws TransactionAbortedException if nothing has changed
+   * @throws ConflictException if nothing has changed, because a result of {@link #get} is outdated
+   * @throws TransactionAbortedException if nothing has changed, for any other reason
    * @throws PartialRollbackException if it was aborted, but changes may remain
    * @throws OutcomeUnknownException if the store did not report the outcome
    */
@@ -124,14 +145,16 @@ public final class Transaction implements AutoCloseable {
       decisionLimit = cluster.limit(cluster.timeout);
     }
     JsonObject body =
-        Json.add(reference.deepCopy(), "compare", compares, "success", Json.operations(writes));
+        Json.add(reference.deepCopy(), "compare", allCompares(), "success", Json.operations(writes));
     Outcome outcome = Outcome.UNKNOWN;
+    boolean comparesFailed = false;
     String reason = "another client decided it";
     try {
       JsonObject decided =
           cluster.call("dtx/decide", body, Call.Kind.DEDUPLICATED, decisionLimit);
       outcome = Outcome.of(decided);
-      if (Json.flag(decided, "compares_failed")) {
+      comparesFailed = Json.flag(decided, "compares_failed");
+      if (comparesFailed) {
         reason = "a key has changed, or a token is stale";
       }
     } catch (QuorateException e) {
@@ -141,6 +164,10 @@ public final class Transaction implements AutoCloseable {
       endBranches(outcome);
     }
     if (outcome == Outcome.ABORTED) {
+      if (comparesFailed && remains.isEmpty() && onlyReadsFailed()) {
+        throw new ConflictException(
+            "transaction " + id + " was aborted: a key that it got has changed");
+      }
       throw aborted(reason);
     }
     if (outcome == Outcome.UNKNOWN) {
@@ -167,6 +194,28 @@ public final class Transaction implements AutoCloseable {
   private void checkOpen() {
     if (ended) {
       throw new IllegalStateException("the transaction has already ended");
+    }
+  }
+
+  private JsonArray allCompares() {
+    JsonArray all = compares.deepCopy();
+    reads.forEach((key, item) ->
+        all.add(Json.hasRevision(key, item.map(KeyValue::modRevision).orElse(0L))));
+    return all;
+  }
+
+  /**
+   * The store does not report which compare has failed. A stale token would fail every retry too, so
+   * it must not count as a conflict.
+   */
+  private boolean onlyReadsFailed() {
+    if (reads.isEmpty() || compares.isEmpty()) {
+      return !reads.isEmpty();
+    }
+    try {
+      return Json.flag(cluster.call("kv/txn", Json.object("compare", compares)), "succeeded");
+    } catch (QuorateException e) {
+      return true; // The retry finds out.
     }
   }
 

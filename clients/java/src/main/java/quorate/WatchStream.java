@@ -85,6 +85,11 @@ final class WatchStream implements AutoCloseable {
     return nextRevision - 1;
   }
 
+  /** Identifies the history that the watch has connected to. */
+  String history() {
+    return clusterId + "/" + historyId;
+  }
+
   boolean isCurrent() {
     return stream != null && revision() >= catchUpTo;
   }
@@ -129,8 +134,7 @@ final class WatchStream implements AutoCloseable {
       isSame = Json.revision(current) >= seenRevision;
     }
     if (!isSame) {
-      throw new CompactedException(
-          Code.OUT_OF_RANGE, "the store has another history now, as after a restore");
+      throw CompactedException.ofAnotherHistory();
     }
     clusterId = clusterIdOf(created);
     historyId = hasId ? reported : historyId;

@@ -11,6 +11,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import javax.sql.DataSource;
 import org.springframework.dao.InvalidDataAccessApiUsageException;
+import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.jdbc.datasource.DataSourceUtils;
 import org.springframework.jdbc.datasource.TransactionAwareDataSourceProxy;
@@ -24,6 +25,7 @@ import org.springframework.transaction.support.AbstractPlatformTransactionManage
 import org.springframework.transaction.support.DefaultTransactionStatus;
 import org.springframework.transaction.support.SmartTransactionObject;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import quorate.ConflictException;
 import quorate.Database;
 import quorate.OutcomeUnknownException;
 import quorate.PartialRollbackException;
@@ -129,6 +131,8 @@ public final class QuorateTransactionManager extends AbstractPlatformTransaction
     refuseOrm(status); // A hook may have used it since.
     try {
       workOf(status).transaction.commit();
+    } catch (ConflictException e) {
+      throw new OptimisticLockingFailureException(e.getMessage(), e);
     } catch (TransactionAbortedException e) {
       throw new UnexpectedRollbackException(e.getMessage(), e);
     } catch (PartialRollbackException e) {
