@@ -18,7 +18,6 @@ option(QUORATE_UNITS "compile a folder's files in a few units (tools/compile_uni
 option(QUORATE_SPLIT_EDITED "take edited files out of their units, so that the next edit compiles one file" OFF)
 option(QUORATE_BUGS "compile the seeded bugs in (for the simulator's own proof; never for a release)" OFF)
 option(QUORATE_SIM_ONLY "build the libraries from base to sim and their tests only" OFF)
-option(QUORATE_WITH_SIM "link the simulator into the program; `make run` starts sooner without it" ON)
 option(QUORATE_FUZZ "build the fuzz targets only" OFF)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)

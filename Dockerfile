@@ -3,7 +3,7 @@ FROM gcc:16 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends pipx && pipx install --global 'cmake>=4.4,<5'
 WORKDIR /src
 COPY . .
-RUN make build CMAKE_OPTIONS=-DQUORATE_WITH_SIM=OFF
+RUN make build
 # The program needs this image's shared libraries, apart from glibc.
 RUN mkdir /libraries && ldd build/release/quorate | awk '$2 == "=>" && $1 !~ /^lib[cm]\.so/ { print $3 }' | xargs cp -L -t /libraries
 

@@ -1,6 +1,6 @@
 # Builds the main executable, build/<preset>/quorate. Everything except main() is a library, so that tests can link it.
 quorate_sources(cli_sources FALSE)
-list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random|without_sim)\\.cc$")
+list(FILTER cli_sources EXCLUDE REGEX "/(main|arc4random)\\.cc$")
 quorate_units(cli_units "${cli_sources}" units)
 add_library(quorate_cli STATIC ${cli_units})
 quorate_compile_quickly(quorate_cli cold)  # Commands mostly wait for a server.
@@ -20,11 +20,6 @@ add_executable(quorate $<TARGET_OBJECTS:quorate_main>)
 target_link_libraries(quorate PRIVATE quorate_cli)
 target_link_options(quorate PRIVATE -Wl,--gc-sections)  # Saves 1.5 MiB of memory at startup.
 set_target_properties(quorate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-if(QUORATE_WITH_SIM)
-  target_link_libraries(quorate PRIVATE quorate_sim)
-else()
-  target_sources(quorate PRIVATE without_sim.cc)
-endif()
 
 if(CMAKE_BUILD_TYPE STREQUAL Release)
   # Release builds use jemalloc (docs/dev/design/004-cost-of-a-request.md). Sanitizers have their own allocators.
@@ -35,7 +30,6 @@ if(CMAKE_BUILD_TYPE STREQUAL Release)
                   ledger_proto journal backup monitor sql server client client_library load)
     target_sources(quorate PRIVATE $<TARGET_OBJECTS:quorate_${library}>)
   endforeach()
-  target_sources(quorate PRIVATE $<$<BOOL:${QUORATE_WITH_SIM}>:$<TARGET_OBJECTS:quorate_sim>>)
 endif()
 
 # Makes the program run on most Linux systems. libgcc_s stays shared, because the static one needs a newer glibc.
@@ -51,7 +45,7 @@ if(QUORATE_PORTABLE)
 endif()
 
 # Never built. It puts the files that only some builds link into every compilation database.
-add_library(quorate_optional_sources OBJECT EXCLUDE_FROM_ALL arc4random.cc without_sim.cc)
+add_library(quorate_optional_sources OBJECT EXCLUDE_FROM_ALL arc4random.cc)
 target_link_libraries(quorate_optional_sources PRIVATE quorate_options)
 
 # Built on request only.

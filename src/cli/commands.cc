@@ -78,7 +78,6 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddRole(app, action);
   AddTls(app, action);
   AddBench(app, action);
-  app.add_subcommand("sim", "Test clusters under injected faults, with simulated time, network and disks.");
   AddCompletion(app, action);
   AddMan(app, action);
   AddVersion(app, action);

@@ -31,7 +31,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Clients", " top limit disconnect log-level "},
     {"Data", " history undo snapshot import export make-mirror "},
     {"Security", " credentials auth user role tls "},
-    {"Measure and test", " check bench sim "},
+    {"Measure and test", " check bench "},
 };
 
 // The commands that a new user needs. --help-all lists all of them.

@@ -19,7 +19,6 @@
 #include "cli/help.h"
 #include "cli/words.h"
 #include "node/config/config.h"
-#include "sim/sim_command.h"
 #include "toolkit/program_name.h"
 
 namespace quorate::cli {
@@ -80,16 +79,12 @@ constexpr std::array kOtherNames = {OtherName{"etcd", EtcdMain}, OtherName{"etcd
 
 int Main(int argc, char** argv) {
   const std::string_view path = argc > 0 ? argv[0] : "quorate";
-  // The simulator runs seeds in child processes, and reads their failed CHECKs as findings.
-  const bool simulates = argc > 1 && std::string_view(argv[1]) == "sim";
-  if (!simulates) EnableCrashReports("quorate " + VersionAndCommit());
+  EnableCrashReports("quorate " + VersionAndCommit());
 
   for (const OtherName& other : kOtherNames) {
     if (path.substr(path.rfind('/') + 1) == other.name) return other.main(argc, argv);
     if (argc > 1 && argv[1] == other.name) return other.main(argc - 1, argv + 1);
   }
-  // The simulator reads its own flags: it is also an executable without the rest.
-  if (simulates) return sim::SimMain(argc - 1, argv + 1);
   CLI::App app{"Quorate: one coordination server for the clients of etcd, ZooKeeper and Consul."};
   app.name("quorate");
   app.require_subcommand(0, 1);

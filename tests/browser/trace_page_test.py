@@ -3,7 +3,7 @@
 
     tests/browser/trace_page_test.py [SIMULATOR] [--screenshots FOLDER]
 
-SIMULATOR is build/release/quorate or quorate_sim. Exits 77 (ctest: skipped) without a chromium.
+SIMULATOR is build/release/quorate-sim. Exits 77 (ctest: skipped) without a chromium.
 """
 import argparse
 import pathlib
@@ -18,7 +18,7 @@ from harness.suite import named_case, run
 
 
 def simulate(simulator, page, *flags):
-    command = [simulator] + (["sim"] if pathlib.Path(simulator).name == "quorate" else []) + ["--trace", str(page), *flags]
+    command = [simulator, "--trace", str(page), *flags]
     done = subprocess.run(command, capture_output=True, text=True)
     assert page.exists(), f"{command}: no page; {done.stdout}{done.stderr}"
     text = page.read_text()
@@ -117,7 +117,7 @@ def main():
     if shutil.which("chromium") is None:
         print("skipped: there is no chromium (tools/install-packages browser)")
         return 77
-    simulator = sys.argv.pop(1) if sys.argv[1:] and "/" in sys.argv[1] else QUORATE
+    simulator = sys.argv.pop(1) if sys.argv[1:] and "/" in sys.argv[1] else QUORATE + "-sim"
     parser = argparse.ArgumentParser()
     parser.add_argument("--screenshots", type=pathlib.Path)
     options, sys.argv[1:] = parser.parse_known_args()

@@ -18,7 +18,7 @@ SPACE = "zqxj"  # HTTP/2 cannot compress this name, so it stands in a request as
 TLS_HANDSHAKE, SETTINGS_FRAME, HEADERS_FRAME = 0x16, bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]), 1
 # These are servers, set one up, or work on files.
 NO_CLIENT = ("serve", "local", "demo", "kubernetes", "zookeeper", "init", "join", "snapshot status", "snapshot verify", "snapshot restore", "recover",
-             "tls", "sim", "completion", "man", "version", "licenses")
+             "tls", "completion", "man", "version", "licenses")
 # These talk to the whole cluster. The first three apply the space to the result, to the steps or to the user, and the others name
 # spaces in their arguments or concern none.
 FOR_ALL_SPACES = ("doctor", "dtx run", "credentials ", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level")

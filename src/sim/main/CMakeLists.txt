@@ -1,3 +1,4 @@
-add_executable(quorate_sim_main sim_main.cc)
-set_target_properties(quorate_sim_main PROPERTIES OUTPUT_NAME quorate_sim)
-target_link_libraries(quorate_sim_main PRIVATE quorate_sim)
+# Builds the simulator's program, build/<preset>/quorate-sim.
+add_executable(quorate-sim sim_main.cc)
+set_target_properties(quorate-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+target_link_libraries(quorate-sim PRIVATE quorate_sim)

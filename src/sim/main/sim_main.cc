@@ -1,4 +1,4 @@
-// quorate_sim: the simulator alone, for builds of the libraries from base to sim (the `bugs` preset).
+// The entry point of quorate-sim, the developers' program that runs the simulator.
 #include "sim/sim_command.h"
 
 int main(int argc, char** argv) {

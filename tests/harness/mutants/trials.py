@@ -182,7 +182,7 @@ def unit_tests(suite: str) -> list[Test]:
 
 
 def seeds_of(scenario: str, seeds: int) -> list[Test]:
-    program = str(BUILD / "src/sim/main/quorate_sim")
+    program = str(BUILD / "quorate-sim")
     return [Test(f"simulator, {protocol}, {seed}@{scenario}", program,
                  (program, "--protocol", protocol, "--seeds", f"{seed}..{seed}", "--scenario", scenario, "--brief", "--shrink", "0",
                   "--except", str(ROOT / "tests/sim/open_seeds.txt"))) for protocol in PROTOCOLS for seed in range(1, seeds + 1)]
