@@ -30,7 +30,8 @@ INSECURE_ADMIN = "--insecure-admin-gateway"
 # ---- the table against the sources
 
 def found(pattern, *globs):
-    return {match for glob in globs for path in TREE.glob(glob) for match in re.findall(pattern, path.read_text())}
+    return {match for glob in globs for path in TREE.glob(glob) if not path.stem.endswith("_test")
+            for match in re.findall(pattern, path.read_text())}
 
 
 def methods_of_the_protos():

@@ -22,8 +22,11 @@ class Target:
         self.cluster = self.make()
         self.cluster.__enter__()
         if not self.is_etcd:  # a member says where it is reached a moment after it has begun to serve
-            wait_for("the members' addresses",
-                     lambda: all(line.split(", ")[4] for line in self.cluster.etcdctl("member", "list").stdout.splitlines()))
+            wait_for("the members' addresses", lambda: all(map(self.lists_all_addresses, self.cluster.members)))
+
+    def lists_all_addresses(self, member):
+        """Each member answers from its own table, and a case may ask any of them."""
+        return all(line.split(", ")[4] for line in self.cluster.etcdctl("member", "list", endpoints=member.etcd).stdout.splitlines())
 
     def stop(self):
         if self.cluster:
