@@ -43,8 +43,6 @@ dev: packages-build packages-dev packages-test
 	@tools/compile-database build/dev >compile_commands.json
 	@GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ninja -C build/dev quorate_protoc $(or $(TARGET),quorate)
 
-# A cluster does not need the simulator, so `make run` links it only after `make build` has compiled it.
-run: CMAKE_OPTIONS = $(if $(wildcard build/release/src/sim/libquorate_sim.a),,-DQUORATE_WITH_SIM=OFF)
 run: build
 	@build/release/quorate local --all-protocols
 
@@ -102,14 +100,16 @@ check: packages-build packages-check packages-npm
 format: packages-check
 	@git ls-files 'src/*.h' 'src/*.cc' 'tests/*.cc' 'bench/*.cc' | xargs clang-format-16 -i
 
-bench: build packages-newest-peers packages-failures
+bench: build packages-newest-peers packages-failures packages-etcd-libraries
 	@ninja -C build/release echo_server conformance_driver
 	@bench/sustained.py
 	@tools/run-bench
 	@bench/protocols.py
 	@bench/locks.py
+	@bench/partitions.py
 	@tests/conformance/lock_rates.py
 	@tests/conformance/service_times.py
+	@bench/libraries.py
 	@bench/zookeeper.py
 	@bench/consul.py
 	@bench/discovery.py

@@ -14,7 +14,7 @@ set(QUORATE_ON_WORKERS process.kill.paxos process.catch_up.paxos process.rolled_
 # that target installs: no browser, no JDK, and no package of another release.
 set(QUORATE_QUICK_SUITES
     process.kill process.catch_up.paxos process.membership process.snapshot process.damage process.damage_matrix process.disk_faults
-    process.auth process.tls_command process.locks process.doctor process.local process.crash_report process.harness formats.golden
+    process.auth process.tls_command process.locks process.partitions process.doctor process.local process.crash_report process.harness formats.golden
     process.addresses compat.failover compat.import zookeeper.znode zookeeper.watches zookeeper.pauses consul.agent consul.operating
     spaces.lifecycle spaces.routing sites.layouts access.undo transactions transactions.cross_space)
 
@@ -132,6 +132,7 @@ quorate_process_test(docs.metrics_page docs/metrics_page_test.py)
 quorate_process_test(docs.commands_page docs/commands_page_test.py)
 quorate_protocol_test(process.auth raft process/auth_test.py)
 quorate_protocol_test(process.locks raft process/locks_test.py)
+quorate_process_test(process.partitions process/partitions_test.py)
 quorate_process_test(transactions transactions/transactions_test.py)
 quorate_process_test(transactions.recovery transactions/recovery_test.py)
 quorate_process_test(transactions.examples transactions/examples_test.py)
@@ -154,7 +155,7 @@ target_compile_options(lock_cases PRIVATE ${QUORATE_TEST_OPTIONS})
 quorate_protocol_test(process.lock_clients raft process/lock_clients_test.py)
 
 # Tests the simulator's trace page, the status page and WebSockets in a real browser. Skipped if no browser is installed.
-quorate_process_test(browser.trace_page browser/trace_page_test.py $<TARGET_FILE:quorate>)
+quorate_process_test(browser.trace_page browser/trace_page_test.py $<TARGET_FILE:quorate-sim>)
 quorate_process_test(browser.overview browser/overview_test.py)
 quorate_process_test(browser.console browser/console_test.py)
 quorate_process_test(access.console access/console_test.py)

@@ -8,6 +8,7 @@ namespace quorate::client {
 namespace path {
 inline constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 inline constexpr std::string_view kPut = "/etcdserverpb.KV/Put";
+inline constexpr std::string_view kIncrement = "/quorate.v1.Keys/Increment";
 inline constexpr std::string_view kDeleteRange = "/etcdserverpb.KV/DeleteRange";
 inline constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
 inline constexpr std::string_view kCompact = "/etcdserverpb.KV/Compact";
@@ -39,6 +40,8 @@ inline constexpr std::string_view kLocksAcquire = "/quorate.v1.Locks/Acquire";
 inline constexpr std::string_view kLocksRenew = "/quorate.v1.Locks/Renew";
 inline constexpr std::string_view kLocksRelease = "/quorate.v1.Locks/Release";
 inline constexpr std::string_view kLocksAwaitEnd = "/quorate.v1.Locks/AwaitEnd";
+inline constexpr std::string_view kLocksFollowPartitions = "/quorate.v1.Locks/FollowPartitions";
+inline constexpr std::string_view kLocksReleasePartitions = "/quorate.v1.Locks/ReleasePartitions";
 inline constexpr std::string_view kLocksCheck = "/quorate.v1.Locks/Check";
 inline constexpr std::string_view kLocksGuard = "/quorate.v1.Locks/Guard";
 inline constexpr std::string_view kLocksUnguard = "/quorate.v1.Locks/Unguard";

@@ -70,6 +70,11 @@ using CommandBody = LargeVariant<AllKinds::Bodies>;
 inline const KindRules& RulesOf(const CommandBody& body) {
   return AllKinds::kRules[body.index()];
 }
+// Returns the lowest feature level at which the command may be proposed. An older member would halt at it.
+inline std::uint32_t LevelOf(const CommandBody& body) {
+  const auto* acquire = std::get_if<AcquireLock>(&body);
+  return acquire != nullptr && acquire->mode == LockMode::kPartitioned ? kPartitionsLevel : RulesOf(body).level;
+}
 template <class Body>
 inline constexpr bool kIsAuthBody = AuthKinds::kContains<Body>;
 

@@ -149,8 +149,8 @@ inline CommandBody AuthBody() {
 inline CommandBody LockBody() {
   const std::string lock = *rc::gen::element<std::string>("a", "b");
   const TicketRef name{lock, LeaseNumber(), 0, *rc::gen::inRange<std::uint64_t>(0, 3)};
-  const auto mode = static_cast<LockMode>(*rc::gen::inRange(0, 3));
-  switch (*rc::gen::inRange(0, 12)) {
+  const auto mode = static_cast<LockMode>(*rc::gen::inRange(0, 4));
+  switch (*rc::gen::inRange(0, 13)) {
     case 0:
       return RenewLock{name};
     case 1:
@@ -165,11 +165,13 @@ inline CommandBody LockBody() {
       return ExpireLockWaits{};
     case 6:
       return ResolveDeadlock{{*rc::gen::inRange<TicketId>(0, 12), *rc::gen::inRange<TicketId>(0, 12)}};
+    case 7:
+      return ReleasePartitions{name, {*rc::gen::inRange<Revision>(0, 20)}};
     default:
       return AcquireLock{lock,         "owner",
                          name.session, name.call == 0 ? 3'000U : 0U,
                          name.call,    0,
-                         mode,         mode == LockMode::kSemaphore ? 2U : 0U,
+                         mode,         mode >= LockMode::kSemaphore ? 2U : 0U,
                          false,        *rc::gen::element<std::uint64_t>(0, 1'000)};
   }
 }
@@ -258,7 +260,9 @@ inline CommandBody Body() {
   if (*rc::gen::inRange(0, 30) == 29) return consul::EncodeOperations({ConsulOperation()});
   if (*rc::gen::inRange(0, 20) == 19) return SpaceBody();
   if (*rc::gen::inRange(0, 12) == 11) return TransactionBody();
-  switch (*rc::gen::inRange(0, 28)) {
+  switch (*rc::gen::inRange(0, 29)) {
+    case 28:
+      return IncrementRequest{Key(), *rc::gen::inRange<std::int64_t>(-2, 3)};
     case 25:
     case 26:
     case 27:

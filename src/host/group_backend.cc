@@ -53,12 +53,6 @@ constexpr std::uint64_t kMemberTableWaitNs = 2 * kSecond;  // Below the same tim
 constexpr std::uint64_t kGuardPollIntervalNs = 25 * kMillisecond;
 constexpr std::uint64_t kGuardWaitNs = 1'500 * kMillisecond;  // Even a peer of version 0.9.0 is heard once a second.
 
-static_assert(std::ranges::all_of(coord::AllKinds::kRules,
-                                  [](const coord::KindRules& rules) {
-                                    return rules.level <= coord::kFeatureLevelFloor;
-                                  }),
-              "An older member halts at a newer command, so ProposeNow must refuse that command below its level.");
-
 ReplicaId LeavingMember(const coord::CommandBody& body) {
   if (const auto* remove = std::get_if<coord::RemoveMember>(&body)) return remove->id;
   if (const auto* replace = std::get_if<coord::ReplaceMember>(&body)) return replace->old_id;
@@ -227,7 +221,8 @@ void GroupBackend::PollGuard(int polls_left, std::function<bool()> is_decided, s
 }
 
 void GroupBackend::ProposeNow(std::uint64_t deadline_ns, coord::Command&& command, Done&& done) {
-  Status refused = guards_.CheckLevelRaise(command.body);
+  const bool is_too_new = coord::LevelOf(command.body) > std::max(machine_.feature_level(), coord::kFeatureLevelFloor);
+  Status refused = is_too_new ? coord::errors::NotCapable() : guards_.CheckLevelRaise(command.body);
   if (!refused.ok()) {
     return executor_.Post([done = std::move(done), refused = std::move(refused)] { done(refused); });
   }

@@ -89,6 +89,7 @@ std::vector<SnapshotRow> LockPlaceholders::MakeRows(Revision revision, std::uint
     ticket.thread = 0;  // Otherwise a former holder that asks for its lock again could count as deadlocked.
     ticket.since_ns = cluster_time_ns_;
     ticket.token = revision;
+    if (ticket.mode == coord::LockMode::kPartitioned) ticket.places = 0;
 
     rows.push_back({static_cast<std::uint8_t>(Table::kSession),
                     coord::OrderedNumber(static_cast<std::uint64_t>(ticket.session)),

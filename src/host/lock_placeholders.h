@@ -9,6 +9,8 @@
 // former holder can neither renew it nor write with it. It ends when its session expires, or when the lock is broken.
 // Cluster time stands still until the new cluster has a leader, so the TTL counts from then.
 //
+// A former worker may be running any partition. Its placeholder has no places, so all new workers wait for it.
+//
 // Apply knows nothing about placeholders, so all builds that have locks treat them alike. The rows depend only on the
 // old rows and the arguments, so members that restore separately agree. A holder that the state does not know gets no
 // placeholder, and only fencing stops it. Not thread-safe.

@@ -70,7 +70,7 @@ void PrintMedian(const SeededBug& bug, std::vector<std::uint64_t> needed, std::u
 int FindBugs(const BugSearchOptions& options) {
   const std::vector<const SeededBug*> bugs = Chosen(options.which);
   if (bugs.empty()) {
-    std::fprintf(stderr, "quorate sim: no seeded bug \"%s\" in this build\n", options.which.c_str());
+    std::fprintf(stderr, "quorate-sim: no seeded bug \"%s\" in this build\n", options.which.c_str());
     return 2;
   }
   const std::uint64_t length = options.seeds.last - options.seeds.first + 1;

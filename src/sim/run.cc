@@ -25,6 +25,7 @@
 #include "sim/workloads/collections.h"
 #include "sim/workloads/consul/clients.h"
 #include "sim/workloads/lock_clients.h"
+#include "sim/workloads/partition_workers.h"
 #include "sim/workloads/session_clients.h"
 #include "sim/workloads/sites/lasting_fault.h"
 #include "sim/workloads/sites/partial_partition.h"
@@ -65,6 +66,7 @@ class Simulation {
         collections_(options.seed, options.scenario, cluster_),
         sessions_(options.seed, options.scenario, cluster_),
         locks_(options.seed, options.scenario, cluster_),
+        workers_(options.seed, options.scenario, cluster_),
         zookeeper_(options.seed, options.scenario, cluster_),
         tenants_(options.seed, options.scenario, cluster_),
         consul_(options.seed, options.scenario, cluster_),
@@ -82,6 +84,7 @@ class Simulation {
     background_.Start();
     sessions_.Start();
     locks_.Start();
+    workers_.Start();
     zookeeper_.Start();
     consul_.Start();
     collections_.Start();
@@ -128,7 +131,7 @@ class Simulation {
                               (options_.bug.empty() ? "" : ", with the bug " + options_.bug);
     std::ofstream file(options_.trace, std::ios::binary);
     file << recorder_->Page(title, now);
-    if (!file.flush()) std::fprintf(stderr, "quorate sim: cannot write %s\n", options_.trace.c_str());
+    if (!file.flush()) std::fprintf(stderr, "quorate-sim: cannot write %s\n", options_.trace.c_str());
   }
 
   bool Heal() {
@@ -146,6 +149,7 @@ class Simulation {
     background_.Stop();
     sessions_.Stop();
     locks_.Stop();
+    workers_.Stop();
     zookeeper_.Stop();
     consul_.Stop();
     collections_.Stop();
@@ -406,6 +410,7 @@ class Simulation {
   Collections collections_;
   SessionClients sessions_;
   LockClients locks_;
+  PartitionWorkers workers_;
   zookeeper::Clients zookeeper_;
   SpaceWorkload tenants_;
   consul::Clients consul_;

@@ -55,7 +55,7 @@ std::uint64_t WallNs() {
 // How to run it again.
 std::string Command(const RunOptions& options, const std::set<std::uint64_t>& skipped) {
   std::ostringstream out;
-  out << "quorate sim --protocol " << consensus::ProtocolName(options.protocol) << " --seed " << options.seed;
+  out << "quorate-sim --protocol " << consensus::ProtocolName(options.protocol) << " --seed " << options.seed;
   if (options.scenario.name != Scenario().name) out << " --scenario " << options.scenario.name;
   if (!options.bug.empty()) out << " --bug " << options.bug;
   if (options.scenario.classic) out << " --commit classic";
@@ -196,7 +196,7 @@ class SeedRuns {
     if (options_.report.empty()) return;
     std::ofstream file(options_.report);
     file << tally_.Describe(WallNs() - began_ns_) << failures_;
-    if (!file.flush()) std::fprintf(stderr, "quorate sim: cannot write %s\n", options_.report.c_str());
+    if (!file.flush()) std::fprintf(stderr, "quorate-sim: cannot write %s\n", options_.report.c_str());
   }
 
   int Finish(bool many) {

@@ -56,7 +56,7 @@ std::optional<SeedRange> ParseSeeds(const Flags& flags) {
 }
 
 int Fail(const std::string& why) {
-  std::fprintf(stderr, "quorate sim: %s\n", why.c_str());
+  std::fprintf(stderr, "quorate-sim: %s\n", why.c_str());
   return kCouldNotRun;
 }
 
@@ -176,7 +176,7 @@ int SimMain(int argc, char** argv) {
   CLI::App app{
       "Run a whole cluster with simulated time, network and disks, inject faults, and check the results.\n"
       "The same seed always produces the same run.",
-      "sim"};
+      "quorate-sim"};
   Declare(app, flags);
   try {
     app.parse(argc, argv);

@@ -1,4 +1,4 @@
-// `quorate sim`: runs seeds of the simulator from the command line. Called by cli/ and by the sim-only executable.
+// `quorate-sim`: runs seeds of the simulator from the command line.
 #pragma once
 
 namespace quorate::sim {

@@ -47,9 +47,11 @@ ETCD = {
         ("Campaign", USER, "election/campaign"), ("Proclaim", USER, "election/proclaim"), ("Leader", USER, "election/leader"),
         ("Observe", USER, "election/observe"), ("Resign", USER, "election/resign")],
     "quoratepb.Cluster": [("MemberReplace", ADMIN), ("FinishUpgrade", ADMIN)],
+    "quorate.v1.Keys": [("Increment", USER, "kv/increment")],
     "quorate.v1.Locks": [
         ("Acquire", USER, "locks/acquire"), ("Hold", USER, "locks/hold"), ("AwaitEnd", USER, "locks/await-end"), ("Renew", USER, "locks/renew"),
         ("Release", USER, "locks/release"), ("Check", USER, "locks/check"), ("Guard", USER, "locks/guard"), ("Unguard", USER, "locks/unguard"),
+        ("FollowPartitions", USER, "locks/follow-partitions"), ("ReleasePartitions", USER, "locks/release-partitions"),
         ("Break", USER, "locks/break"), ("List", USER, "locks/list")],
     "quorate.v1.Backups": [
         ("Pin", ROOT, "backups/pin"), ("Read", ROOT, "backups/read"), ("Deleted", ROOT, "backups/deleted"), ("Plant", ROOT, "backups/plant"),

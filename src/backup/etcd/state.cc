@@ -178,7 +178,7 @@ Status EtcdState::ReadKeys() {
 }
 
 // Of a file that Quorate wrote. An etcd may have run on it since, so a holder is taken only if its lease is left.
-// The restore needs the holders to keep their locks blocked. Waiters and call numbers are of no use to it.
+// The restore needs the holders to keep their locks blocked. Waiters, partitions and call numbers are of no use to it.
 Status EtcdState::ReadLocks() {
   return file_->Walk(kLockBucket, [this](std::string_view key, std::string_view value) {
     NeedLevel(coord::kLocksLevel);
@@ -191,8 +191,9 @@ Status EtcdState::ReadLocks() {
       const bool holds =
           ticket && ticket->token != 0 &&
           small_.contains({Number(Table::kSession), Ordered(static_cast<std::uint64_t>(ticket->session))});
+      if (holds && ticket->mode == coord::LockMode::kPartitioned) NeedLevel(coord::kPartitionsLevel);
       if (holds) Put(Number(Table::kLock), std::string(key), std::string(value));
-    } else if (!is(coord::LockRow::kCalls)) {
+    } else if (!is(coord::LockRow::kCalls) && !is(coord::LockRow::kPartition)) {
       Put(Number(Table::kLock), std::string(key), std::string(value));
     }
     return Status::Ok();

@@ -18,9 +18,8 @@ class CommandDescriber {
   template <class Body>
   void operator()(const Body&) {}
 
-  void operator()(const PutRequest& put) {
-    if (changes_.wants_all_writes() || is_forced_) changes_.Add({kKeyKind, "put", put.key});
-  }
+  void operator()(const PutRequest& put) { AddPut(put.key); }
+  void operator()(const IncrementRequest& increment) { AddPut(increment.key); }
   void operator()(const DeleteRangeRequest& erase) { AddDeletion(erase, std::get<DeleteRangeResponse>(response_)); }
   void operator()(const TxnRequest& txn) { AddTransaction(txn, std::get<TxnResponse>(response_)); }
   void operator()(const CompactRequest& compact) {
@@ -97,6 +96,10 @@ class CommandDescriber {
 
   void AddLockChange(const char* kind, const char* operation, const std::string& name, const std::string& detail) {
     if (std::get<LocksChanged>(response_).count != 0) Add(kind, operation, name, detail);
+  }
+
+  void AddPut(const std::string& key) {
+    if (changes_.wants_all_writes() || is_forced_) changes_.Add({kKeyKind, "put", key});
   }
 
   void AddDeletion(const DeleteRangeRequest& erase, const DeleteRangeResponse& response) {

@@ -2,12 +2,17 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
 #include "base/bug.h"
+#include "base/quantities.h"
 #include "coord/errors.h"
 #include "coord/execution.h"
+#include "coord/lock/errors.h"
 #include "coord/plan.h"
 
 namespace quorate::coord {
@@ -15,6 +20,7 @@ namespace {
 
 // etcd's estimate of what its storage adds to a record.
 constexpr std::uint64_t kRecordOverheadBytes = 256;
+constexpr std::uint64_t kIntegerBytesMax = 20;
 
 std::uint64_t AddsBytes(const std::vector<RequestOp>& ops) {
   std::uint64_t bytes = 0;
@@ -40,6 +46,14 @@ auto ExecuteOnKeys(const Request& request, const Execution& run) {
   return response;
 }
 
+// Allows whitespace around the number, because `echo 5 | quorate put KEY` stores a newline.
+std::optional<std::int64_t> ParseCounter(std::string_view value) {
+  constexpr std::string_view kWhitespace = " \t\r\n";
+  const std::size_t first = value.find_first_not_of(kWhitespace);
+  if (first == std::string_view::npos) return std::nullopt;
+  return ParseInteger<std::int64_t>(value.substr(first, value.find_last_not_of(kWhitespace) + 1 - first));
+}
+
 }  // namespace
 
 // ---- Plans
@@ -61,6 +75,10 @@ void AddKeyAccesses(const TxnRequest& txn, KeyAccesses* accesses) {
       std::visit([accesses](const auto& request) { AddKeyAccesses(request, accesses); }, op);
   }
 }
+void AddKeyAccesses(const IncrementRequest& increment, KeyAccesses* accesses) {
+  accesses->Writes(increment.key, {});
+  accesses->Reads(increment.key, {});
+}
 
 bool MayReadValues(const PutRequest& put) {
   return put.prev_kv || put.ignore_value;
@@ -69,6 +87,9 @@ bool MayReadValues(const DeleteRangeRequest& erase) {
   return erase.prev_kv;
 }
 bool MayReadValues(const TxnRequest&) {
+  return true;
+}
+bool MayReadValues(const IncrementRequest&) {
   return true;
 }
 
@@ -94,6 +115,9 @@ std::uint64_t AddsBytes(const PutRequest& put) {
 std::uint64_t AddsBytes(const TxnRequest& txn) {
   return std::max(AddsBytes(txn.success), AddsBytes(txn.failure));
 }
+std::uint64_t AddsBytes(const IncrementRequest& increment) {
+  return kRecordOverheadBytes + increment.key.size() + kIntegerBytesMax;
+}
 
 void Need(const PutRequest& put, const State& state, store::ReadSet* reads) {
   state.kv.Need(put, reads);
@@ -106,6 +130,9 @@ void Need(const TxnRequest& txn, const State& state, store::ReadSet* reads) {
   reads->retain_cache_hits = true;
   state.kv.Need(txn, reads);
 }
+void Need(const IncrementRequest& increment, const State& state, store::ReadSet* reads) {
+  state.timeline->keyspace(store::Model::kEtcd).Get(increment.key, 0, reads);
+}
 
 // ---- Execution
 
@@ -117,6 +144,23 @@ Result<DeleteRangeResponse> Execute(const DeleteRangeRequest& erase, const Execu
 }
 Result<TxnResponse> Execute(const TxnRequest& txn, const Execution& run) {
   return ExecuteOnKeys(txn, run);
+}
+
+Result<IncrementResponse> Execute(const IncrementRequest& increment, const Execution& run) {
+  const std::optional<store::KeyValue> previous = run.keys().Get(increment.key);
+  const std::optional<std::int64_t> before = previous ? ParseCounter(previous->value.view()) : 0;
+  if (!before) {
+    return Status::FailedPrecondition("quorate: the value of " + QuoteKey(increment.key) +
+                                      " is not a decimal integer of 64 bits");
+  }
+  std::int64_t sum = 0;
+  if (__builtin_add_overflow(*before, increment.by, &sum)) {
+    return Status::FailedPrecondition("quorate: the value of " + QuoteKey(increment.key) + " would overflow 64 bits");
+  }
+
+  const PutRequest put{.key = increment.key, .value = Bytes(std::to_string(sum)), .ignore_lease = previous.has_value()};
+  RETURN_IF_ERROR(ExecuteOnKeys(put, run).status());
+  return IncrementResponse{sum};
 }
 
 Result<CompactResponse> Execute(const CompactRequest& compact, const Execution& run) {

@@ -49,6 +49,17 @@ struct PutResponse {
   std::optional<store::KeyValue> prev_kv;
 };
 
+inline constexpr std::uint32_t kIncrementLevel = 13;
+
+// Adds to the decimal integer that the key holds. A missing key counts as 0, and a key keeps its lease.
+struct IncrementRequest {
+  std::string key;
+  std::int64_t by = 0;
+};
+struct IncrementResponse {
+  std::int64_t value = 0;
+};
+
 struct DeleteRangeRequest {
   std::string key;
   std::string end;

@@ -19,6 +19,17 @@ Status ValidateTicketRef(const TicketRef& ref) {
   return Status::InvalidArgument("quorate: name the session, and the ticket or the call");
 }
 
+Status ValidateMode(const AcquireLock& acquire) {
+  if (acquire.mode > LockMode::kPartitioned) return Status::InvalidArgument("quorate: there is no such mode of a lock");
+  if (acquire.mode == LockMode::kPartitioned) {
+    if (acquire.places >= 1 && acquire.places <= kPartitionsMax) return {};
+    return Status::InvalidArgument("quorate: a lock can have 1 to " + std::to_string(kPartitionsMax) +
+                                   " partitions, not " + std::to_string(acquire.places));
+  }
+  if ((acquire.mode == LockMode::kSemaphore) == (acquire.places != 0)) return {};
+  return Status::InvalidArgument("quorate: a semaphore has one place or more, and other locks have none");
+}
+
 // Ending another user's ticket amounts to breaking the lock, so only root may do it.
 Status CheckTicketUser(const Ticket& ticket, const Execution& run) {
   if (ticket.user.empty() || ticket.user == run.envelope.principal) return {};
@@ -44,10 +55,7 @@ Result<const Ticket*> FindOwnTicket(const TicketRef& ref, const Execution& run) 
 Status ValidateCommand(const AcquireLock& acquire) {
   RETURN_IF_ERROR(CheckLockName(acquire.lock));
   RETURN_IF_ERROR(CheckSize("the owner", acquire.owner, 0, kLockTextBytesMax));
-  if (acquire.mode > LockMode::kSemaphore) return Status::InvalidArgument("quorate: there is no such mode of a lock");
-  if ((acquire.mode == LockMode::kSemaphore) != (acquire.places != 0)) {
-    return Status::InvalidArgument("quorate: a semaphore has one place or more, and other locks have none");
-  }
+  RETURN_IF_ERROR(ValidateMode(acquire));
   if (acquire.ttl_ms == 0) return {};
   if (acquire.call != 0) return Status::InvalidArgument("quorate: a call has its number in a session: name a lease");
   const bool ttl_in_range = acquire.ttl_ms >= kSessionTtlMinMs && acquire.ttl_ms <= kSessionTtlMaxMs;
@@ -58,6 +66,11 @@ Status ValidateCommand(const RenewLock& renew) {
 }
 Status ValidateCommand(const ReleaseLock& release) {
   return ValidateTicketRef(release.ref);
+}
+Status ValidateCommand(const ReleasePartitions& release) {
+  if (release.tokens.size() <= kPartitionsMax) return ValidateTicketRef(release.ref);
+  return Status::InvalidArgument("quorate: one call can release at most " + std::to_string(kPartitionsMax) +
+                                 " partitions");
 }
 Status ValidateCommand(const BreakLock& request) {
   RETURN_IF_ERROR(CheckLockName(request.lock));
@@ -87,6 +100,9 @@ void AddKeyAccesses(const RenewLock& renew, KeyAccesses* accesses) {
 void AddKeyAccesses(const ReleaseLock& release, KeyAccesses* accesses) {
   accesses->Writes(release.ref.lock, {});
 }
+void AddKeyAccesses(const ReleasePartitions& release, KeyAccesses* accesses) {
+  accesses->Writes(release.ref.lock, {});
+}
 void AddKeyAccesses(const AddGuard& add, KeyAccesses* accesses) {
   accesses->Writes(add.lock, {});
   accesses->Guards(add.prefix);
@@ -100,6 +116,7 @@ void AddKeyAccesses(const RemoveGuard& remove, KeyAccesses* accesses) {
 
 Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run) {
   RETURN_IF_ERROR(ValidateCommand(acquire));
+  if (acquire.mode == LockMode::kPartitioned && run.state.level.now() < kPartitionsLevel) return errors::NotCapable();
   if (acquire.ttl_ms == 0 && IsPrivateSession(run.state, acquire.session)) {
     return errors::SessionNotFound(SessionId(static_cast<std::uint64_t>(acquire.session)));
   }
@@ -140,6 +157,16 @@ Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run) {
   run.state.locks.End((*ticket)->id, {});
   run.GrantFreedLocks();
   return LocksChanged{1};
+}
+
+Result<LocksChanged> Execute(const ReleasePartitions& release, const Execution& run) {
+  RETURN_IF_ERROR(ValidateCommand(release));
+  ASSIGN_OR_RETURN(const Ticket* worker, FindOwnTicket(release.ref, run));
+  if (worker == nullptr) return LocksChanged{0};
+
+  const LocksChanged released{run.state.locks.GiveBack(*worker, release.tokens)};
+  run.GrantFreedLocks();
+  return released;
 }
 
 Result<LocksChanged> Execute(const BreakLock& request, const Execution& run) {
@@ -205,6 +232,8 @@ Status AuthorizeSessionRelease(std::int64_t session, const Execution& run) {
   for (const Ticket* ticket : run.state.locks.TicketsOfSession(session)) {
     RETURN_IF_ERROR(CheckTicketUser(*ticket, run));
     if (ticket->token != 0) writes.fences.push_back({.lock = ticket->lock, .granted = ticket->token});
+    for (const Partition& partition : run.state.locks.partitions().AssignmentOf(*ticket).partitions)
+      writes.fences.push_back({.lock = {}, .granted = partition.token});
   }
   if (!run.state.fencing.AppliesTo(run.envelope) || QUORATE_BUG(lock_revocation_unchecked)) return {};
   for (const std::string_view key : run.state.sessions.KeysOf(session)) writes.ranges.emplace_back(key, "");

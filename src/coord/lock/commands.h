@@ -31,7 +31,9 @@ using LockKinds = Kinds<
     Kind<ExpireLockWaits, LocksChanged,
          KindRules{.number = 46, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>,
     Kind<ResolveDeadlock, LocksChanged,
-         KindRules{.number = 47, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>>;
+         KindRules{.number = 47, .auth_rule = AuthRule::kInternal, .level = kLocksLevel}>,
+    Kind<ReleasePartitions, LocksChanged,
+         KindRules{.number = 48, .auth_rule = AuthRule::kKeyPermission, .level = kPartitionsLevel}>>;
 
 template <>
 inline constexpr auto kFields<AcquireLock> = std::tuple(
@@ -44,6 +46,8 @@ template <>
 inline constexpr auto kFields<RenewLock> = std::tuple(&RenewLock::ref);
 template <>
 inline constexpr auto kFields<ReleaseLock> = std::tuple(&ReleaseLock::ref);
+template <>
+inline constexpr auto kFields<ReleasePartitions> = std::tuple(&ReleasePartitions::ref, &ReleasePartitions::tokens);
 template <>
 inline constexpr auto kFields<BreakLock> =
     std::tuple(&BreakLock::lock, &BreakLock::ticket, &BreakLock::actor, &BreakLock::reason);
@@ -60,6 +64,7 @@ inline constexpr auto kFields<ResolveDeadlock> = std::tuple(&ResolveDeadlock::cy
 Status ValidateCommand(const AcquireLock& acquire);
 Status ValidateCommand(const RenewLock& renew);
 Status ValidateCommand(const ReleaseLock& release);
+Status ValidateCommand(const ReleasePartitions& release);
 Status ValidateCommand(const BreakLock& request);
 Status ValidateCommand(const AddGuard& add);
 Status ValidateCommand(const RemoveGuard& remove);
@@ -67,12 +72,14 @@ Status ValidateCommand(const RemoveGuard& remove);
 void AddKeyAccesses(const AcquireLock& acquire, KeyAccesses* accesses);
 void AddKeyAccesses(const RenewLock& renew, KeyAccesses* accesses);
 void AddKeyAccesses(const ReleaseLock& release, KeyAccesses* accesses);
+void AddKeyAccesses(const ReleasePartitions& release, KeyAccesses* accesses);
 void AddKeyAccesses(const AddGuard& add, KeyAccesses* accesses);
 void AddKeyAccesses(const RemoveGuard& remove, KeyAccesses* accesses);
 
 Result<TicketState> Execute(const AcquireLock& acquire, const Execution& run);
 Result<TicketState> Execute(const RenewLock& renew, const Execution& run);
 Result<LocksChanged> Execute(const ReleaseLock& release, const Execution& run);
+Result<LocksChanged> Execute(const ReleasePartitions& release, const Execution& run);
 Result<LocksChanged> Execute(const BreakLock& request, const Execution& run);
 Result<LocksChanged> Execute(const AddGuard& add, const Execution& run);
 Result<LocksChanged> Execute(const RemoveGuard& remove, const Execution& run);

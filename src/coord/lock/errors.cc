@@ -86,6 +86,22 @@ Status LockLimit(std::size_t limit, std::string_view resource) {
   return Make(Reason::kLockLimit, StatusCode::kResourceExhausted,
               "quorate: there are " + std::to_string(limit) + " " + std::string(resource) + ", which is the limit");
 }
+Status TooManyPartitions(std::size_t limit) {
+  return Make(Reason::kLockLimit, StatusCode::kResourceExhausted,
+              "quorate: all locks together can have at most " + std::to_string(limit) + " partitions");
+}
+Status PartitionedAndOtherMode(std::string_view lock, bool is_partitioned) {
+  const char* const state = is_partitioned ? " is in use with partitions" : " is in use without partitions";
+  return Status::InvalidArgument("quorate: lock " + QuoteName(lock) + state + ", so choose another name");
+}
+Status OtherPlaces(const Ticket& refused, std::uint32_t places_in_use) {
+  const std::string in_use = QuoteName(refused.lock) + " is in use with " + std::to_string(places_in_use);
+  const std::string requested = std::to_string(refused.places);
+  if (refused.mode == LockMode::kSemaphore)
+    return Status::InvalidArgument("quorate: semaphore " + in_use + " places, not " + requested);
+  return Status::InvalidArgument("quorate: lock " + in_use + " partitions, not " + requested +
+                                 ": the number can change only when no worker remains");
+}
 Status Fenced(const std::string& reason, Revision given, Revision current) {
   const auto text = [](Revision token) { return token == 0 ? "none" : std::to_string(token); };
   return Make(Reason::kFenced, StatusCode::kFailedPrecondition,

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,6 +35,9 @@ Status TicketEnded(std::string_view lock, const std::string& reason);
 Status TicketUnknown(std::string_view lock);
 Status TicketNotOwned(const Ticket& ticket);
 Status LockLimit(std::size_t limit, std::string_view resource);
+Status TooManyPartitions(std::size_t limit);
+Status PartitionedAndOtherMode(std::string_view lock, bool is_partitioned);
+Status OtherPlaces(const Ticket& refused, std::uint32_t places_in_use);
 // `given` and `current` are tokens, or 0 if there is none.
 Status Fenced(const std::string& reason, Revision given, Revision current);
 

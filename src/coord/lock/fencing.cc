@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <tuple>
 
 #include "base/bug.h"
+#include "base/prefix.h"
 #include "base/quantities.h"
 #include "coord/consul/locks.h"
 #include "coord/lock/errors.h"
@@ -51,6 +53,12 @@ std::vector<RangeGroup> GroupByGuards(const Guards& guards, const WriteSet& writ
   return groups;
 }
 
+// Each guard applies to the keys of one protocol.
+bool GuardApplies(std::string_view prefix, const WriteSet& writes, std::uint32_t level) {
+  if (level >= kZnodesLevel && prefix.starts_with(kZnodeGuardPrefix)) return false;
+  return level < kConsulLevel || prefix.starts_with(consul::kGuardPrefix) == writes.is_consul;
+}
+
 std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, const WriteSet& writes,
                                                       std::uint32_t level) {
   std::map<std::string_view, GuardedWrites> by_lock;
@@ -58,8 +66,7 @@ std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, cons
     const auto& [key, end] = writes.ranges[index];
     for (const Guards::Index::value_type* matched : guards.FindOverlapping(key, end)) {
       const auto& [prefix, locks] = *matched;
-      if (level >= kZnodesLevel && prefix.starts_with(kZnodeGuardPrefix)) continue;
-      if (level >= kConsulLevel && prefix.starts_with(consul::kGuardPrefix) != writes.is_consul) continue;
+      if (!GuardApplies(prefix, writes, level)) continue;
       for (const std::string& lock : locks) {
         GuardedWrites& guarded =
             by_lock.try_emplace(lock, GuardedWrites{{prefix, lock}, key, end, index, count - 1}).first->second;
@@ -70,8 +77,23 @@ std::map<std::string_view, GuardedWrites> GroupByLock(const Guards& guards, cons
   return by_lock;
 }
 
-bool HolderMayWrite(const Ticket& holder) {
-  return holder.mode != LockMode::kShared || QUORATE_BUG(lock_reader_writes);
+std::string PartitionPrefix(std::string_view guarded_prefix, std::uint32_t partition) {
+  const char* const separator = guarded_prefix.ends_with('/') ? "" : "/";
+  return std::string(guarded_prefix) + separator + std::to_string(partition) + '/';
+}
+
+// Returns whether [key, end) lies within one partition of `guard` whose token the command has presented.
+bool IsInOwnPartition(const Guards::Match& guard, std::string_view key, std::string_view end,
+                      const Fencing::Rights& rights) {
+  const auto held = rights.partitions.find(guard.lock);
+  if (held == rights.partitions.end()) return false;
+  if (QUORATE_BUG(partition_token_admits_all_keys)) return true;
+
+  const std::size_t number_offset = guard.prefix.size() + (guard.prefix.ends_with('/') ? 0 : 1);
+  const auto partition = ParseLeadingInteger<std::uint32_t>(key.substr(std::min(number_offset, key.size())));
+  const std::string prefix = PartitionPrefix(guard.prefix, partition);
+  const bool ends_within = end != std::string_view("\0", 1) && end <= PrefixEnd(prefix);
+  return held->second.contains(partition) && key.starts_with(prefix) && ends_within;
 }
 
 Revision TokenOfCompare(const Compare& compare) {
@@ -86,14 +108,11 @@ Revision TokenOfCompare(const Compare& compare) {
 Status Fencing::Admit(const Envelope& envelope, WriteSet writes) {
   if (writes.ranges.empty()) return {};
   writes.fences.insert(writes.fences.end(), envelope.fences.begin(), envelope.fences.end());
-  std::set<std::string_view> writable;
-  for (const Fence& fence : writes.fences) {
-    const Ticket* holder = HolderOf(fence);
-    if (holder != nullptr && HolderMayWrite(*holder)) writable.insert(holder->lock);
-  }
+  Rights rights;
+  for (const Fence& fence : writes.fences) Present(fence, &rights);
   std::vector<GuardedWrites> forced;
   for (const auto& [lock, guarded] : GroupByLock(guards_, writes, level_.now())) {
-    if (MayWrite(lock, writable)) continue;
+    if (MayWrite(lock, rights) || StaysInPartitions(lock, rights, writes)) continue;
     if (!envelope.force) return FencedError(guarded.guard, writes.fences);
     forced.push_back(guarded);
   }
@@ -108,28 +127,55 @@ Status Fencing::Admit(const Envelope& envelope, WriteSet writes) {
   return {};
 }
 
-void Fencing::ZnodeWriter::AddHolder(const Ticket& holder) {
-  if (HolderMayWrite(holder)) locks.insert(holder.lock);
-}
+bool Fencing::Present(const Fence& fence, Rights* rights) const {
+  const Ticket* holder = HolderOf(fence);
+  if (holder == nullptr) return false;
 
-bool Fencing::AdmitsZnode(std::string_view path, ZnodeWriter* writer) const {
-  for (const Guards::Index::value_type* matched : guards_.FindOverlapping(GuardedKeyOf(path), "")) {
-    const auto& [prefix, locks] = *matched;
-    if (!prefix.starts_with(kZnodeGuardPrefix) || writer->prefixes.contains(prefix)) continue;
-    if (!std::ranges::all_of(locks, [&](const std::string& lock) { return MayWrite(lock, writer->locks); }))
-      return false;
-    writer->prefixes.insert(prefix);
+  if (const PartitionOwner* owner = locks_.partitions().Find(fence.granted)) {
+    rights->partitions[holder->lock].insert(owner->number);
+  } else if (AdmitsAllKeys(*holder) || QUORATE_BUG(lock_reader_writes)) {
+    rights->locks.insert(holder->lock);
   }
   return true;
 }
 
-bool Fencing::MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const {
-  return writable.contains(lock) || (QUORATE_BUG(lock_free_lock_guards_nothing) && CurrentToken(lock) == 0);
+bool Fencing::AdmitsZnode(std::string_view path, Rights* rights) const {
+  const std::string key = GuardedKeyOf(path);
+  for (const Guards::Index::value_type* matched : guards_.FindOverlapping(key, "")) {
+    const auto& [prefix, locks] = *matched;
+    if (!prefix.starts_with(kZnodeGuardPrefix) || rights->prefixes.contains(prefix)) continue;
+
+    bool admits_all = true;
+    for (const std::string& lock : locks) {
+      if (MayWrite(lock, *rights)) continue;
+      if (!IsInOwnPartition({prefix, lock}, key, "", *rights)) return false;
+      admits_all = false;
+    }
+    if (admits_all) rights->prefixes.insert(prefix);
+  }
+  return true;
+}
+
+bool Fencing::MayWrite(std::string_view lock, const Rights& rights) const {
+  return rights.locks.contains(lock) || (QUORATE_BUG(lock_free_lock_guards_nothing) && CurrentToken(lock) == 0);
+}
+
+bool Fencing::StaysInPartitions(std::string_view lock, const Rights& rights, const WriteSet& writes) const {
+  if (!rights.partitions.contains(lock)) return false;
+  const std::string name(lock);
+  for (const auto& [key, end] : writes.ranges) {
+    for (const Guards::Index::value_type* matched : guards_.FindOverlapping(key, end)) {
+      const auto& [prefix, locks] = *matched;
+      if (!locks.contains(name) || !GuardApplies(prefix, writes, level_.now())) continue;
+      if (!IsInOwnPartition({prefix, lock}, key, end, rights)) return false;
+    }
+  }
+  return true;
 }
 
 Status Fencing::FencedError(const Guards::Match& guard, const std::vector<Fence>& fences) const {
   Revision given = 0;
-  bool is_reader = false;
+  const Ticket* given_holder = nullptr;
   for (const Fence& fence : fences) {
     if (!fence.lock.empty() && fence.lock != guard.lock) continue;
     const Ticket* holder = HolderOf(fence);
@@ -138,11 +184,19 @@ Status Fencing::FencedError(const Guards::Match& guard, const std::vector<Fence>
       continue;
     }
     given = fence.granted;
-    is_reader = holder != nullptr;
+    given_holder = holder;
   }
-  return errors::Fenced("lock " + QuoteName(guard.lock) + " guards " + QuoteKey(guard.prefix) +
-                            (is_reader ? ", and who shares it only reads" : ""),
-                        given, CurrentToken(guard.lock));
+
+  std::string reason = "lock " + QuoteName(guard.lock) + " guards " + QuoteKey(guard.prefix);
+  if (given_holder == nullptr) return errors::Fenced(reason, given, CurrentToken(guard.lock));
+  if (const PartitionOwner* owner = locks_.partitions().Find(given)) {
+    reason += ", and the token admits only keys below " + QuoteKey(PartitionPrefix(guard.prefix, owner->number));
+  } else if (given_holder->mode == LockMode::kPartitioned) {
+    reason += ", and only the token of a partition admits a write";
+  } else {
+    reason += ", and who shares it only reads";
+  }
+  return errors::Fenced(reason, given, CurrentToken(guard.lock));
 }
 
 void Fencing::OnKeysExpire(const Envelope& envelope, std::int64_t session, const std::vector<std::string_view>& keys) {
@@ -162,7 +216,8 @@ const Ticket* Fencing::HolderOf(const Fence& fence) const {
 
 Revision Fencing::CurrentToken(std::string_view lock) const {
   const Ticket* holder = locks_.NewestHolder(lock);
-  return holder == nullptr ? 0 : holder->token;
+  if (holder == nullptr) return 0;
+  return holder->mode == LockMode::kPartitioned ? locks_.NewestToken(lock) : holder->token;
 }
 
 std::optional<std::string_view> Fencing::LockNameOf(std::string_view key, std::string_view end) const {
@@ -178,12 +233,17 @@ std::optional<Fence> Fencing::FenceOf(const Compare& compare) const {
 }
 
 std::optional<store::KeyValue> Fencing::VirtualKey(std::string_view lock, const Compare& compare) const {
-  const Ticket* holder = locks_.FindHolder(TokenOfCompare(compare));
-  if (holder == nullptr || holder->lock != lock) holder = locks_.NewestHolder(lock);
-  if (holder == nullptr) return std::nullopt;
+  Revision token = TokenOfCompare(compare);
+  const Ticket* holder = locks_.FindHolder(token);
+  if (holder == nullptr || holder->lock != lock) {
+    holder = locks_.NewestHolder(lock);
+    if (holder == nullptr) return std::nullopt;
+    token = holder->token;
+  }
+
   store::KeyValue key;
-  key.create_revision = key.mod_revision = key.version = holder->token;
-  key.value = Bytes(std::to_string(holder->token));
+  key.create_revision = key.mod_revision = key.version = token;
+  key.value = Bytes(std::to_string(token));
   key.lease = holder->session;
   return key;
 }

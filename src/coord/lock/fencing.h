@@ -3,8 +3,8 @@
 // 1. Every token in the envelope must be valid, even if no guard covers the keys. A client that presents a token asks
 //    to write only while it holds the lock.
 // 2. For each guard that overlaps a written range, the command must present a valid token of the guard's lock. The
-//    token of a shared holder does not count. A command that revokes or closes a session implicitly presents that
-//    session's tokens.
+//    token of a shared holder or of a worker does not count, and that of a partition counts only for a range within
+//    PREFIX/<partition>/. A command that revokes or closes a session implicitly presents that session's tokens.
 // 3. Without such a token, guarded keys change only if an operator forces the write (Force) or if their session
 //    expires. Both cases are recorded as incidents.
 //
@@ -16,6 +16,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string_view>
@@ -41,13 +42,12 @@ struct WriteSet {
 
 class Fencing {
  public:
-  // The tokens that one ZooKeeper transaction has presented so far. It holds views into tickets and guards, which such
-  // a transaction never changes.
-  struct ZnodeWriter {
-    void AddHolder(const Ticket& holder);
-
-    std::set<std::string_view> locks;     // Locks whose guards the transaction may pass.
-    std::set<std::string_view> prefixes;  // Guarded prefixes that have already been checked.
+  // What the valid tokens of one command admit. It holds views into tickets and guards, so use it only until those
+  // change.
+  struct Rights {
+    std::set<std::string_view> locks;                                // Locks whose guards admit all keys.
+    std::map<std::string_view, std::set<std::uint32_t>> partitions;  // By lock.
+    std::set<std::string_view> prefixes;  // Guarded prefixes that AdmitsZnode has found to admit all znodes.
   };
 
   Fencing(const Locks& locks, const Guards& guards, Incidents& incidents, const FeatureLevel& level)
@@ -60,8 +60,10 @@ class Fencing {
   // Checks `writes` against the rules above. If the result is OK, the command must perform the writes, because forced
   // writes have already been recorded as incidents.
   Status Admit(const Envelope& envelope, WriteSet writes);
+  // Adds the token of `fence` to `rights`. Returns false if the token is not valid.
+  bool Present(const Fence& fence, Rights* rights) const;
   // Applies rule 2 to a znode. Only guards of subtrees apply to znodes, and those guards do not cover etcd keys.
-  bool AdmitsZnode(std::string_view path, ZnodeWriter* writer) const;
+  bool AdmitsZnode(std::string_view path, Rights* rights) const;
   // Records an incident for each lock that guards one of the `keys` of an expiring session.
   void OnKeysExpire(const Envelope& envelope, std::int64_t session, const std::vector<std::string_view>& keys);
 
@@ -77,7 +79,8 @@ class Fencing {
  private:
   const Ticket* HolderOf(const Fence& fence) const;
   Revision CurrentToken(std::string_view lock) const;
-  bool MayWrite(std::string_view lock, const std::set<std::string_view>& writable) const;
+  bool MayWrite(std::string_view lock, const Rights& rights) const;
+  bool StaysInPartitions(std::string_view lock, const Rights& rights, const WriteSet& writes) const;
   Status FencedError(const Guards::Match& guard, const std::vector<Fence>& fences) const;
 
   const Locks& locks_;

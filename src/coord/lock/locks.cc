@@ -34,6 +34,7 @@ SessionId AsSession(std::int64_t id) {
 
 bool IsCompatible(const Ticket& ticket, const Ticket& holder, std::size_t holders) {
   if (ticket.mode != holder.mode || ticket.mode == LockMode::kExclusive) return false;
+  if (ticket.mode == LockMode::kPartitioned) return ticket.places == holder.places;
   return ticket.mode == LockMode::kShared || holders < ticket.places + (QUORATE_BUG(lock_one_place_more) ? 1 : 0);
 }
 
@@ -44,7 +45,8 @@ Locks::Locks(Tables& tables, store::Timeline& timeline, Sessions& sessions, cons
       max_evicted_token_row_(tables),
       lock_rows_(tables),
       call_rows_(tables),
-      ticket_rows_(tables) {
+      ticket_rows_(tables),
+      partitions_(tables) {
   Load();
 }
 
@@ -66,6 +68,7 @@ void Locks::Load() {
     const Lock* lock = FindLock(loaded.lock);
     if (lock == nullptr || !sessions_.Exists(loaded.session) || std::cmp_greater(loaded.id, timeline_.revision()))
       return false;
+    if (loaded.mode == LockMode::kPartitioned && loaded.places > kPartitionsMax) return false;
     if (loaded.token == 0 ? lock->holders.empty() : !CanGrant(loaded, *lock)) return false;
     if (QUORATE_BUG(lock_granted_again_after_snapshot)) locks_.at(loaded.lock).waiters.insert(loaded.id);
     free_locks_.erase(lock->newest_token);
@@ -73,6 +76,7 @@ void Locks::Load() {
     if (inserted) Index(stored->second);
     return inserted;
   });
+  partitions_.Load(tickets_);
 }
 
 // ---- Changes
@@ -85,6 +89,7 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   if (!new_ticket.owns_session && !sessions_.Exists(new_ticket.session))
     return errors::SessionNotFound(AsSession(new_ticket.session));
   RETURN_IF_ERROR(CheckCapacity(new_ticket, lock));
+  RETURN_IF_ERROR(CheckMode(new_ticket, lock));
   if (!grant_now && request.no_wait) {
     // Otherwise a delayed duplicate could be granted after the client has seen the refusal.
     MarkCallUsed(new_ticket.session, new_ticket.call);
@@ -104,19 +109,32 @@ Result<TicketState> Locks::Acquire(const AcquireLock& request, const std::string
   ticket_rows_.Put(OrderedNumber(new_ticket.id), nullptr, new_ticket);
   const Ticket& stored = tickets_.emplace_hint(tickets_.end(), id, std::move(new_ticket))->second;
   Index(stored);
+  if (IsWorker(stored)) locks_to_grant_.insert(stored.lock);
   return TicketState{{}, Info(stored, now_ns)};
 }
 
 Status Locks::CheckCapacity(const Ticket& new_ticket, const Lock* lock) const {
   if (tickets_.size() >= limits_.tickets) return errors::LockLimit(limits_.tickets, "holders and waiters of all locks");
-  if (lock == nullptr) return {};
-  if (lock->waiters.size() >= limits_.waiters) {
-    return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(new_ticket.lock));
+  const bool adds_partitions =
+      new_ticket.mode == LockMode::kPartitioned && (lock == nullptr || lock->tickets_with_places == 0);
+  if (adds_partitions && partition_count_ + new_ticket.places > limits_.partitions) {
+    return errors::TooManyPartitions(limits_.partitions);
   }
-  if (new_ticket.mode != LockMode::kSemaphore || lock->semaphore_tickets == 0 || lock->places == new_ticket.places)
-    return {};
-  return Status::InvalidArgument("quorate: semaphore " + QuoteName(new_ticket.lock) + " is in use with " +
-                                 std::to_string(lock->places) + " places, not " + std::to_string(new_ticket.places));
+  if (lock == nullptr || lock->waiters.size() < limits_.waiters) return {};
+  return errors::LockLimit(limits_.waiters, "waiters for lock " + QuoteName(new_ticket.lock));
+}
+
+// Workers stay for as long as they run. A ticket of another mode would wait for ever, and so would all later workers.
+Status Locks::CheckMode(const Ticket& new_ticket, const Lock* lock) const {
+  if (lock == nullptr || lock->holders.empty()) return {};
+  const bool is_partitioned = ticket(*lock->holders.begin()).mode == LockMode::kPartitioned;
+  if (is_partitioned != (new_ticket.mode == LockMode::kPartitioned)) {
+    return errors::PartitionedAndOtherMode(new_ticket.lock, is_partitioned);
+  }
+
+  const bool places_differ =
+      new_ticket.places != 0 && lock->tickets_with_places != 0 && lock->places != new_ticket.places;
+  return places_differ ? errors::OtherPlaces(new_ticket, lock->places) : Status();
 }
 
 bool Locks::CanGrant(const Ticket& candidate, const Lock& lock) const {
@@ -134,6 +152,15 @@ void Locks::End(TicketId id, Status reason) {
   const bool idle =
       ended.owns_session && sessions_.KeyCount(ended.session) == 0 && TicketsOfSession(ended.session).empty();
   if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
+}
+
+std::size_t Locks::GiveBack(const Ticket& worker, const std::vector<Revision>& tokens) {
+  std::size_t count = 0;
+  for (const Revision token : tokens) {
+    if (partitions_.GiveBack(worker, token)) ++count;
+  }
+  if (count != 0) locks_to_grant_.insert(worker.lock);
+  return count;
 }
 
 std::size_t Locks::ExpireWaits(std::uint64_t now_ns) {
@@ -166,6 +193,8 @@ std::vector<LockNotice> Locks::GrantPending(std::uint64_t now_ns) {
   while (!locks_to_grant_.empty()) {
     const auto lock = locks_.find(*locks_to_grant_.begin());
     GrantWaiters(lock->first, now_ns);
+    for (const TicketId worker : partitions_.Assign(lock->first, [&] { return NextToken(lock->first); }))
+      notices_.push_back({worker, lock->first, {}});
     if (lock->second.holders.empty()) free_locks_.emplace(lock->second.newest_token, lock);
     locks_to_grant_.erase(lock->first);
   }
@@ -182,8 +211,8 @@ void Locks::GrantWaiters(const std::string& name, std::uint64_t now_ns) {
       End(next.id, std::move(expired));
       continue;
     }
-    // Each semaphore holder gets its own token. A shared token would let a former holder keep writing.
-    if (token == 0 || next.mode == LockMode::kSemaphore) token = NextToken(name);
+    // Each semaphore holder or worker gets its own token. A shared token would let a former holder keep writing.
+    if (token == 0 || next.places != 0) token = NextToken(name);
     const Ticket before = next;
     Unindex(next);
     next.token = token;
@@ -213,10 +242,12 @@ Revision Locks::NextToken(const std::string& name) {
 
 void Locks::Index(const Ticket& ticket) {
   Lock& lock = locks_.at(ticket.lock);
-  if (ticket.mode == LockMode::kSemaphore) {
-    ++lock.semaphore_tickets;
+  if (ticket.places != 0) {
+    if (ticket.mode == LockMode::kPartitioned && lock.tickets_with_places == 0) partition_count_ += ticket.places;
+    ++lock.tickets_with_places;
     lock.places = ticket.places;
   }
+  if (IsWorker(ticket)) partitions_.AddWorker(ticket);
   by_session_.insert({ticket.session, ticket.call, ticket.id});
   if (ticket.token != 0) {
     lock.holders.insert(ticket.id);
@@ -230,7 +261,11 @@ void Locks::Index(const Ticket& ticket) {
 
 void Locks::Unindex(const Ticket& ticket) {
   Lock& lock = locks_.at(ticket.lock);
-  if (ticket.mode == LockMode::kSemaphore) --lock.semaphore_tickets;
+  if (ticket.places != 0) {
+    --lock.tickets_with_places;
+    if (ticket.mode == LockMode::kPartitioned && lock.tickets_with_places == 0) partition_count_ -= ticket.places;
+  }
+  if (IsWorker(ticket)) partitions_.RemoveWorker(ticket);
   by_session_.erase({ticket.session, ticket.call, ticket.id});
   lock.holders.erase(ticket.id);
   holding_.erase({ticket.token, ticket.id});
@@ -276,6 +311,7 @@ const Ticket* Locks::FindCall(std::int64_t session, std::uint64_t call) const {
 }
 
 const Ticket* Locks::FindHolder(Revision token) const {
+  if (const PartitionOwner* owner = partitions_.Find(token)) return &ticket(owner->worker);
   const auto found = holding_.lower_bound({token, 0});
   return found != holding_.end() && found->first == token ? &ticket(found->second) : nullptr;
 }

@@ -4,12 +4,13 @@
 // Lock commands, and commands that end sessions, modify this state on the space's strand.
 //
 // Invariants between commands:
-// 1. A lock is held by one exclusive ticket, by shared tickets, or by at most as many semaphore tickets as it has
-//    permits, which the API calls places.
+// 1. A lock is held by one exclusive ticket, by shared tickets, by workers (coord/lock/partitions.h), or by at most as
+//    many semaphore tickets as it has permits, which the API calls places.
 // 2. Tickets are granted in the order of their ids, and the first waiter is not compatible with the current holders.
 // 3. Each grant allocates a new revision as its token. Only shared tickets that are granted together have the same
 //    token.
-// 4. The session of every ticket exists.
+// 4. If one ticket of a lock has the mode kPartitioned, all of its tickets have.
+// 5. The session of every ticket exists.
 #pragma once
 
 #include <cstddef>
@@ -24,6 +25,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "coord/lock/partitions.h"
 #include "coord/lock/rows.h"
 #include "coord/lock/types.h"
 #include "coord/session/sessions.h"
@@ -34,13 +36,18 @@ namespace quorate::coord {
 // Returns true if `ticket` may hold the lock together with `holders` other tickets that have the mode of `holder`.
 bool IsCompatible(const Ticket& ticket, const Ticket& holder, std::size_t holders);
 
+// Returns true if the holder's own token admits writes to all keys that its lock guards.
+inline bool AdmitsAllKeys(const Ticket& holder) {
+  return holder.mode == LockMode::kExclusive || holder.mode == LockMode::kSemaphore;
+}
+
 class Locks {
  public:
   struct Lock {
     Revision newest_token = 0;
     absl::btree_set<TicketId> holders, waiters;
-    std::size_t semaphore_tickets = 0;
-    std::uint32_t places = 0;  // The capacity that the semaphore tickets requested.
+    std::size_t tickets_with_places = 0;
+    std::uint32_t places = 0;  // The capacity or the number of partitions that those tickets requested.
   };
   using ByName = std::map<std::string, Lock, std::less<>>;
   // Identifies a client thread as {thread id, 0}, or as {0, session} if the client sent no thread id.
@@ -57,13 +64,15 @@ class Locks {
   Result<TicketState> Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns);
   // Ends a ticket. `reason` is OK for a normal release.
   void End(TicketId id, Status reason);
+  // Takes the partitions with these tokens from `worker`, and returns how many of them it held.
+  std::size_t GiveBack(const Ticket& worker, const std::vector<Revision>& tokens);
   // Ends a bounded number of waiters whose deadline has passed, and returns their number.
   std::size_t ExpireWaits(std::uint64_t now_ns);
   void OnSessionEnded(std::int64_t session);
   // Records that an earlier history may have handed out the tokens up to `token`, if this state has ever had a lock.
   void RaiseTokenBound(Revision token);
   void MarkCallUsed(std::int64_t session, std::uint64_t call);
-  // Grants waiters of the locks that lost a ticket. Returns a notice for each ticket that was granted or ended.
+  // Grants waiters and partitions of the locks that have changed. Returns a notice for each affected ticket.
   std::vector<LockNotice> GrantPending(std::uint64_t now_ns);
 
   // ---- Reads. A returned pointer is valid until the next change, and is null if nothing was found.
@@ -71,12 +80,13 @@ class Locks {
   const Ticket& ticket(TicketId id) const { return tickets_.at(id); }
   const Ticket* Find(TicketId id) const;
   const Ticket* FindCall(std::int64_t session, std::uint64_t call) const;
-  const Ticket* FindHolder(Revision token) const;
+  const Ticket* FindHolder(Revision token) const;  // For the token of a partition, returns its worker.
   const Lock* FindLock(std::string_view name) const;
   const Ticket* NewestHolder(std::string_view name) const;
   Revision NewestToken(std::string_view name) const;  // For an evicted or unknown lock, returns an upper bound.
   std::vector<const Ticket*> TicketsOfSession(std::int64_t session) const;
   TicketInfo Info(const Ticket& ticket, std::uint64_t now_ns) const;
+  const Partitions& partitions() const { return partitions_; }
   const ByName& all() const { return locks_; }  // Includes free locks.
   bool HasExpiredWait(std::uint64_t now_ns) const {
     return !wait_deadlines_.empty() && wait_deadlines_.begin()->first <= now_ns;
@@ -88,6 +98,7 @@ class Locks {
 
  private:
   void Load();
+  Status CheckMode(const Ticket& new_ticket, const Lock* lock) const;
   Status CheckCapacity(const Ticket& new_ticket, const Lock* lock) const;
   bool CanGrant(const Ticket& candidate, const Lock& lock) const;
   Status CheckWaiterNotExpired(const Ticket& waiter, std::uint64_t now_ns) const;
@@ -109,6 +120,8 @@ class Locks {
   ByName locks_;
   absl::btree_map<std::int64_t, UsedCalls> calls_;
   std::map<TicketId, Ticket> tickets_;
+  Partitions partitions_;
+  std::size_t partition_count_ = 0;  // Includes the locks whose workers still wait.
 
   absl::btree_set<std::tuple<std::int64_t, std::uint64_t, TicketId>> by_session_;  // {session, call, ticket}
   absl::btree_set<std::pair<Revision, TicketId>> holding_;                         // Ordered by token.
@@ -117,7 +130,7 @@ class Locks {
   absl::btree_map<Revision, ByName::iterator> free_locks_;              // Keyed by newest token.
 
   // The state of the command that is being applied.
-  absl::btree_set<std::string> locks_to_grant_;  // Locks that have lost a ticket.
+  absl::btree_set<std::string> locks_to_grant_;  // Locks that have lost a ticket, or whose workers have changed.
   std::vector<LockNotice> notices_;
 };
 

@@ -13,7 +13,7 @@ namespace quorate::coord {
 namespace {
 
 constexpr std::size_t kEndNoticesMax = 4'096;
-constexpr std::size_t kListedItemsMax = 2'000;  // A page takes no further lock after this many tickets and guards.
+constexpr std::size_t kListedItemsMax = 2'000;  // A page ends after this many tickets, partitions and guards.
 
 }  // namespace
 
@@ -67,8 +67,17 @@ std::optional<TicketState> LockReader::FindUpdate(const AwaitTicket& query) cons
     const bool known = end != end_notices_.end() && end->second.lock == query.lock;
     return TicketState{known ? end->second.end_status : errors::TicketUnknown(query.lock), {}};
   }
-  if (!query.notify_on_grant || ticket->token == 0) return std::nullopt;
-  return TicketState{{}, state_->locks.Info(*ticket, state_->cluster_time.known())};
+
+  Assignment news;
+  if (query.cursor) news = state_->locks.partitions().AssignmentOf(*ticket, query.cursor->newest_token);
+  const bool must_stop_more =
+      news.stop_from != 0 && (query.cursor->stop_from == 0 || news.stop_from < query.cursor->stop_from);
+  const bool reports_grant = query.notify_on_grant && ticket->token != 0;
+  if (!reports_grant && news.partitions.empty() && !must_stop_more) return std::nullopt;
+
+  TicketState update{{}, state_->locks.Info(*ticket, state_->cluster_time.known())};
+  update.ticket.assignment = std::move(news);
+  return update;
 }
 
 void LockReader::Await(const Identity& identity, AwaitTicket query, TicketCallback callback) {
@@ -101,7 +110,8 @@ Result<TokenInfo> LockReader::CheckToken(const Identity& identity, const TokenQu
   RETURN_IF_ERROR(state_->access.CheckSeesLock(identity, query.lock));
   const Ticket* holder = state_->locks.FindHolder(query.token);
   const bool holds = holder != nullptr && holder->lock == query.lock;
-  return TokenInfo{holds, holds && holder->mode != LockMode::kShared, state_->locks.NewestToken(query.lock)};
+  const bool may_write = holds && (AdmitsAllKeys(*holder) || state_->locks.partitions().Find(query.token) != nullptr);
+  return TokenInfo{holds, may_write, state_->locks.NewestToken(query.lock)};
 }
 
 Result<LockList> LockReader::List(const Identity& identity, const LocksQuery& query) const {
@@ -149,6 +159,7 @@ void LockReader::ListPage(const Identity& identity, const LocksQuery& query, Loc
     if (list->more) return;
     const LockInfo& listed = list->locks.emplace_back(MakeLockInfo(name, query.tickets_max));
     items += listed.holders.size() + listed.waiters.size() + listed.guards.size();
+    for (const TicketInfo& holder : listed.holders) items += holder.assignment.partitions.size();
   }
 }
 
@@ -163,6 +174,7 @@ LockInfo LockReader::MakeLockInfo(std::string_view name, std::size_t tickets_max
   const auto add_tickets = [&](const absl::btree_set<TicketId>& ids, std::vector<TicketInfo>* listed) {
     for (auto id = ids.begin(); id != ids.end() && listed->size() < tickets_max; ++id) {
       listed->push_back(locks.Info(locks.ticket(*id), state_->cluster_time.known()));
+      listed->back().assignment = locks.partitions().AssignmentOf(listed->back());
     }
     return ids.size();
   };

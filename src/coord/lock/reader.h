@@ -34,15 +34,15 @@ class LockReader {
   explicit LockReader(const State& state) : state_(&state) {}
   // Switches to the state of a newly installed snapshot. The next Pump checks every awaited ticket again.
   void Rebase(const State& state);
-  // Records that a command has granted or ended a ticket.
+  // Records that a command has changed a ticket.
   void OnNotice(LockNotice notice);
   // Runs the callbacks of the awaited tickets that have changed.
   void Pump();
 
   Result<TokenInfo> CheckToken(const Identity& identity, const TokenQuery& query) const;
   Result<LockList> List(const Identity& identity, const LocksQuery& query) const;
-  // Calls `callback` once, when the ticket has ended or, if `notify_on_grant` is set, is granted. If that is already
-  // the case, or on an error, `callback` runs before Await returns.
+  // Calls `callback` once, when the event that AwaitTicket describes has happened. If that is already the case, or on
+  // an error, `callback` runs before Await returns.
   void Await(const Identity& identity, AwaitTicket query, TicketCallback callback);
   // Completes the matching Await with CANCELLED if it is still pending.
   void CancelAwait(const CancelAwaitTicket& stop);

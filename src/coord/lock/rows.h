@@ -24,6 +24,7 @@ enum class LockRow : char {
   kGuard = 'g',            // the Guard's fields -> Guard
   kIncident = 'i',         // number -> LockIncident
   kLock = 'l',             // name -> the lock's newest token
+  kPartition = 'p',        // token -> PartitionOwner
   kCalls = 's',            // session -> UsedCalls
   kTicket = 't',           // id -> Ticket
 };
@@ -33,6 +34,13 @@ struct Guard {
   auto operator<=>(const Guard&) const = default;
 };
 
+struct PartitionOwner {
+  TicketId worker = 0;
+  std::uint32_t number = 0;
+};
+
+template <>
+inline constexpr auto kFields<PartitionOwner> = std::tuple(&PartitionOwner::worker, &PartitionOwner::number);
 template <>
 inline constexpr auto kFields<Guard> = std::tuple(&Guard::prefix, &Guard::lock);
 template <>

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,20 +17,24 @@
 namespace quorate::coord {
 
 inline constexpr std::uint32_t kLocksLevel = 6;
+inline constexpr std::uint32_t kPartitionsLevel = 13;
 
-inline constexpr std::size_t kLockNameBytesMax = 512;  // Also limits a guarded prefix.
-inline constexpr std::size_t kLockTextBytesMax = 256;  // Limits an owner, an actor and a reason.
+inline constexpr std::size_t kLockNameBytesMax = 512;    // Also limits a guarded prefix.
+inline constexpr std::size_t kLockTextBytesMax = 256;    // Limits an owner, an actor and a reason.
+inline constexpr std::uint32_t kPartitionsMax = 16'384;  // Per lock. One command may have to move all of them.
 
 // Apply enforces these limits, so they must be equal on all replicas. Only tests change them.
 struct LockLimits {
   std::size_t waiters = 100'000;  // Per lock.
   std::size_t tickets = 250'000;
+  std::size_t partitions = 250'000;
   std::size_t guards = 10'000;
   std::size_t free_locks = 10'000;  // The number of free locks whose newest token is remembered.
   std::size_t incidents = 250;      // Per kind.
 };
 
-enum class LockMode : std::uint8_t { kExclusive = 0, kShared = 1, kSemaphore = 2 };
+// The holders of a lock in mode kPartitioned are workers, which share its partitions (coord/lock/partitions.h).
+enum class LockMode : std::uint8_t { kExclusive = 0, kShared = 1, kSemaphore = 2, kPartitioned = 3 };
 using TicketId = std::uint64_t;  // Increases in log order. Never 0.
 
 struct Ticket {
@@ -45,15 +50,26 @@ struct Ticket {
   std::uint64_t wait_until_ns = 0;  // Zero if the ticket holds the lock or waits without a deadline.
   Revision token = 0;               // Zero while the ticket waits.
 };
+struct Partition {
+  std::uint32_t number = 0;
+  Revision token = 0;
+  friend bool operator==(const Partition&, const Partition&) = default;
+};
+// The partitions of one worker.
+struct Assignment {
+  std::vector<Partition> partitions;  // In the order of their tokens.
+  Revision stop_from = 0;             // If nonzero, the worker must give back its partitions from this token on.
+};
 struct TicketInfo : Ticket {
   std::uint64_t age_ms = 0, ttl_ms = 0, ttl_left_ms = 0, wait_left_ms = 0;
+  Assignment assignment = {};  // Only in lists, and for an AwaitTicket that has a cursor.
 };
 struct TicketState {
   Status end_status;  // OK while the ticket waits or holds the lock.
   TicketInfo ticket;
 };
 
-// Reports that a command has granted a waiting ticket, or has ended a ticket.
+// Reports that a command has granted a waiting ticket, changed a worker's assignment, or ended a ticket.
 struct LockNotice {
   TicketId ticket = 0;
   std::string lock;
@@ -69,7 +85,7 @@ struct AcquireLock {  // TicketState
   std::uint64_t call = 0;    // Identifies retries of this request within the session. Zero disables that.
   std::uint64_t thread = 0;  // Identifies the client thread for deadlock detection (coord/lock/deadlocks.h).
   LockMode mode = LockMode::kExclusive;
-  std::uint32_t places = 0;  // The capacity of a semaphore. Zero in the other modes.
+  std::uint32_t places = 0;  // The capacity of a semaphore, or the number of partitions. Otherwise zero.
   bool no_wait = false;
   std::uint64_t wait_ms = 0;  // Zero means no limit.
 };
@@ -84,6 +100,10 @@ struct RenewLock {  // TicketState
 };
 struct ReleaseLock {
   TicketRef ref;
+};
+struct ReleasePartitions {
+  TicketRef ref;
+  std::vector<Revision> tokens;
 };
 struct BreakLock {
   std::string lock;
@@ -104,7 +124,7 @@ struct ResolveDeadlock {
   std::vector<TicketId> cycle;
 };
 struct LocksChanged {
-  std::uint64_t count = 0;  // The number of tickets or guards that changed.
+  std::uint64_t count = 0;  // The number of tickets, partitions or guards that changed.
 };
 
 // ---- Queries
@@ -146,12 +166,19 @@ struct LockList {
   std::vector<LockIncident> incidents;
 };
 
-// Is answered when the ticket ends or, if `notify_on_grant` is set, is granted. The wait has no timeout.
+// What a worker has been told about its assignment.
+struct AssignmentCursor {
+  Revision newest_token = 0;
+  Revision stop_from = 0;
+};
+// Is answered when the ticket ends or, if `notify_on_grant` is set, is granted. With a cursor, it is also answered when
+// the worker has more to start or to stop, and the answer lists only the new partitions. The wait has no timeout.
 struct AwaitTicket {  // TicketState
   std::string lock;
   TicketId ticket = 0;
   bool notify_on_grant = false;
   std::uint64_t listener = 0;  // Chosen by the caller, to identify this query in CancelAwaitTicket.
+  std::optional<AssignmentCursor> cursor = std::nullopt;
 };
 // Completes the matching AwaitTicket with CANCELLED if it is still pending.
 struct CancelAwaitTicket {  // std::monostate

@@ -701,6 +701,21 @@ TEST_F(ParticipantTest, FailedComparesKeepTheirLocksUnlessNothingCanChangeTheRes
   EXPECT_EQ(locks(false, {{VersionIs("c", 1)}, {}, {}}, 4, 99), "c u id4! ");
 }
 
+TEST_F(ParticipantTest, PreparedPartPinsItsPartitionAndBlocksIncrements) {
+  Apply(RaiseFeatureLevel{kPartitionsLevel, {}});
+  Apply(AddGuard{"p", "g/"});
+  const Ticket worker =
+      TryAcquire({.lock = "p", .owner = "o", .session = 1, .mode = LockMode::kPartitioned, .places = 2}).ticket;
+  const Revision token = List("p").locks.at(0).holders.at(0).assignment.partitions.at(0).token;
+  Envelope fenced;
+  fenced.fences = {{0, "", token}};
+  EXPECT_FALSE(VoteOn(MakePart(MakeSpec(1), MakeTxn({MakePut("g/1/a")})), fenced).state.can_run_success);
+  EXPECT_TRUE(VoteOn(MakePart(MakeSpec(2), MakeTxn({MakePut("g/0/a"), MakePut("h")})), fenced).state.can_run_success);
+
+  EXPECT_EQ(Refusal(ReleasePartitions{RefOf(worker), {token}}), Reason::kHeld);
+  EXPECT_EQ(Refusal(IncrementRequest{"h", 1}), Reason::kHeld);
+}
+
 TEST_F(ParticipantTest, ReleaseThatWouldEndASessionInUseIsRefused) {
   const Ticket own = TryAcquire({.lock = "own", .owner = "o", .session = 20, .ttl_ms = 10'000}).ticket;
   const Ticket leased = Acquire("leased", 1);

@@ -24,6 +24,7 @@ struct LockCollector {
     locks.push_back({IntentLock::Target::kKeys, true, put.key});
     if (put.lease != 0) locks.push_back({IntentLock::Target::kSession, false, std::to_string(put.lease)});
   }
+  void Add(const IncrementRequest& increment) { locks.push_back({IntentLock::Target::kKeys, true, increment.key}); }
   void Add(const std::shared_ptr<const TxnRequest>& nested) {
     if (nested != nullptr) Add(*nested);
   }
@@ -43,6 +44,7 @@ struct LockCollector {
 // Returns the name of the client lock whose holders the command may change, or null.
 const std::string* LockChangedBy(const State& state, const CommandBody& body) {
   if (const auto* release = std::get_if<ReleaseLock>(&body)) return &release->ref.lock;
+  if (const auto* release = std::get_if<ReleasePartitions>(&body)) return &release->ref.lock;
   if (const auto* break_lock = std::get_if<BreakLock>(&body)) return &break_lock->lock;
   const auto* acquire = std::get_if<AcquireLock>(&body);
   if (acquire == nullptr) return nullptr;
@@ -77,6 +79,7 @@ IntentLocks RequiredLocks(const State& state, const CommandBody& body) {
   if (const std::string* lock = LockChangedBy(state, body)) return RequiredLocksForLockChange(state, *lock);
   LockCollector collector{state};
   if (const auto* put = std::get_if<PutRequest>(&body)) collector.Add(*put);
+  if (const auto* increment = std::get_if<IncrementRequest>(&body)) collector.Add(*increment);
   if (const auto* erase = std::get_if<DeleteRangeRequest>(&body)) collector.Add(*erase);
   return std::move(collector.locks);
 }

@@ -206,10 +206,8 @@ ZnodeCode ZnodeTransaction::CheckAbsent(const WriteZnodes& write, const ZnodeOp&
 ZnodeCode ZnodeTransaction::PresentToken(std::string_view digits) {
   const auto token = ParseLeadingInteger<Revision>(digits);
   if (std::to_string(token) != digits) return ZnodeCode::kBadArguments;
-  const Ticket* holder = run_.state.locks.FindHolder(token);
-  if (holder == nullptr) return ZnodeCode::kBadVersion;
-  writer_.AddHolder(*holder);
-  return ZnodeCode::kOk;
+  const bool is_valid = run_.state.fencing.Present({.lock = {}, .granted = token}, &writer_);
+  return is_valid ? ZnodeCode::kOk : ZnodeCode::kBadVersion;
 }
 
 ZnodeCode ZnodeTransaction::FindAuthorized(const WriteZnodes& write, std::string_view path, std::uint32_t permission,

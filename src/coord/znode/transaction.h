@@ -51,7 +51,7 @@ class ZnodeTransaction {
   ZnodeTree& tree_;
   ZnodeQuotas quotas_;
   const Revision zxid_;
-  Fencing::ZnodeWriter writer_;
+  Fencing::Rights writer_;
   std::map<std::uint64_t, std::uint32_t> permissions_;  // Caches the caller's permissions by ACL number.
   bool changed_ = false;
 };

@@ -34,21 +34,24 @@ struct MethodTraits {
   using enum requests::Trait;
   // A name that ends with a slash stands for a whole service. A method has the traits of all rows that name it.
   constexpr auto kRows = std::to_array<MethodTraits>({
-      {"KV/Range, KV/RangeStream, KV/Put, KV/DeleteRange, Lock/, Election/, Locks/", 0, KeyField::kFirst},
+      {"KV/Range, KV/RangeStream, KV/Put, KV/DeleteRange, Keys/, Lock/, Election/, Locks/", 0, KeyField::kFirst},
       {"Watch/Watch, Election/Proclaim, Election/Resign", 0, KeyField::kNested},
       {"KV/Txn", 0, KeyField::kTransaction},
-      {"KV/Put, KV/DeleteRange, KV/Txn, Lease/LeaseGrant, Lock/Lock, Election/Campaign, Election/Proclaim, "
+      {"KV/Put, KV/DeleteRange, KV/Txn, Keys/, Lease/LeaseGrant, Lock/Lock, Election/Campaign, Election/Proclaim, "
        "Locks/Acquire, Locks/Hold, Locks/Guard, Locks/Unguard, Transactions/Begin, Transactions/Decide, "
        "Transactions/Run, Transactions/Prepare, Znodes/Import",
        kWrite},
-      {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release, Locks/Break, Transactions/Abort, "
+      {"Lease/LeaseRevoke, Lock/Unlock, Election/Resign, Locks/Release, Locks/ReleasePartitions, Locks/Break, "
+       "Transactions/Abort, "
        "Transactions/Finish, Transactions/Resolve, KV/Compact",
        kWrite | kUnlimited},
-      {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Cluster/, Maintenance/, Auth/, Spaces/, Backups/, Traffic/, "
+      {"Lease/LeaseKeepAlive, Locks/Renew, Locks/AwaitEnd, Locks/FollowPartitions, Cluster/, Maintenance/, Auth/, "
+       "Spaces/, Backups/, Traffic/, "
        "Journal/, Health/, Credentials/",
        kUnlimited},
       {"Lock/Lock, Election/Campaign, Locks/Acquire, Locks/AwaitEnd, Traffic/Top, Traffic/Storage, Journal/", kWaits},
-      {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Maintenance/Snapshot, Health/Watch, "
+      {"Watch/Watch, Lease/LeaseKeepAlive, Election/Observe, Locks/Hold, Locks/FollowPartitions, Maintenance/Snapshot, "
+       "Health/Watch, "
        "ServerReflection/",
        kWaits | kStream},
       {"Auth/Authenticate", kLogin},

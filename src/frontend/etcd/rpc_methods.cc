@@ -207,10 +207,16 @@ constexpr RpcMethod kRpcMethods[] = {
     {"/quorate.v1.Transactions/Finish", "dtx/finish", Rule::kUser, kStateless<FinishSpaces>},
     {"/quorate.v1.Transactions/ListHeld", "dtx/held", Rule::kAdmin, kStateless<ListIntentLocks>, kOnLearner},
 
+    {"/quorate.v1.Keys/Increment", "kv/increment", Rule::kKeys, kUnary<&Services::kv, &KvService::Increment>},
+
     {"/quorate.v1.Locks/Acquire", "locks/acquire", Rule::kKeys, kStream<&Services::locks, &LocksService::OpenAcquire>},
     {"/quorate.v1.Locks/Hold", "locks/hold", Rule::kKeys, kStream<&Services::locks, &LocksService::OpenHold>},
     {"/quorate.v1.Locks/AwaitEnd", "locks/await-end", Rule::kKeys,
      kStream<&Services::locks, &LocksService::OpenAwaitEnd>, kPassive},
+    {"/quorate.v1.Locks/FollowPartitions", "locks/follow-partitions", Rule::kKeys,
+     kStream<&Services::locks, &LocksService::OpenFollowPartitions>, kPassive},
+    {"/quorate.v1.Locks/ReleasePartitions", "locks/release-partitions", Rule::kKeys,
+     kUnary<&Services::locks, &LocksService::ReleasePartitions>},
     {"/quorate.v1.Locks/Renew", "locks/renew", Rule::kKeys, kUnary<&Services::locks, &LocksService::Renew>},
     {"/quorate.v1.Locks/Release", "locks/release", Rule::kKeys, kUnary<&Services::locks, &LocksService::Release>},
     {"/quorate.v1.Locks/Check", "locks/check", Rule::kKeys, kUnary<&Services::locks, &LocksService::Check>, kOnLearner},

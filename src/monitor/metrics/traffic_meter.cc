@@ -33,6 +33,7 @@ std::vector<RequestType> ClassifyEtcdMethods() {
   constexpr RequestType kRead{RequestKind::kRead}, kWrite{RequestKind::kWrite}, kWait{RequestKind::kWrite, false};
   classify(kRead, "/etcdserverpb.KV/", {"Range", "RangeStream"});
   classify(kWrite, "/etcdserverpb.KV/", {"Put", "DeleteRange", "Txn", "Compact"});
+  classify(kWrite, "/quorate.v1.Keys/", {"Increment"});
   classify(kRead, "/etcdserverpb.Lease/", {"LeaseTimeToLive", "LeaseLeases"});
   classify(kWrite, "/etcdserverpb.Lease/", {"LeaseGrant", "LeaseRevoke"});
   classify(kWait, "/v3lockpb.Lock/", {"Lock"});
@@ -44,7 +45,7 @@ std::vector<RequestType> ClassifyEtcdMethods() {
   classify(kWrite, "/quorate.v1.Transactions/", {"Begin", "Decide", "Abort", "Resolve", "Run", "Prepare", "Finish"});
   classify(kRead, "/quorate.v1.Locks/", {"Check", "List"});
   classify(kWait, "/quorate.v1.Locks/", {"Acquire"});
-  classify(kWrite, "/quorate.v1.Locks/", {"Renew", "Release", "Guard", "Unguard", "Break"});
+  classify(kWrite, "/quorate.v1.Locks/", {"Renew", "Release", "ReleasePartitions", "Guard", "Unguard", "Break"});
   return types;
 }
 

@@ -228,6 +228,14 @@ std::vector<SeededBug> LockBugs() {
        "who waits at a member that installs a snapshot is never told",
        "a lost wake-up",
        {"accounts"}},
+      {"partition_token_admits_all_keys",
+       "a partition's token admits writes to other partitions",
+       "one guard covers all partitions",
+       {"model"}},
+      {"partition_stop_not_announced",
+       "a worker above its quota is not told to stop",
+       "a lost wake-up",
+       {"partitions"}},
   };
 }
 

@@ -19,7 +19,13 @@ Result<TicketState> LockModel::Run(const coord::AcquireLock& acquire) {
     return TicketState{{}, {*existing}};
   const bool own_session = acquire.ttl_ms != 0;
   if (!own_session && !model_.leases_.contains(acquire.session)) return Status::NotFound("");
-  if (acquire.call != 0 && !calls_.insert({acquire.session, acquire.call}).second) return Status::NotFound("");
+  if (calls_.contains({acquire.session, acquire.call}) && acquire.call != 0) return Status::NotFound("");
+  for (const auto& [id, other] : tickets_) {
+    const bool is_partitioned = other.mode == LockMode::kPartitioned || acquire.mode == LockMode::kPartitioned;
+    const bool differs = other.mode != acquire.mode || other.places != acquire.places;
+    if (other.lock == acquire.lock && is_partitioned && differs) return Status::InvalidArgument("");
+  }
+  if (acquire.call != 0) calls_.insert({acquire.session, acquire.call});
   Ticket ticket;
   ticket.id = static_cast<coord::TicketId>(model_.revision_ + 1);
   ticket.lock = acquire.lock;
@@ -54,6 +60,15 @@ Result<LocksChanged> LockModel::Run(const coord::ReleaseLock& release) {
   if (ticket->session != release.ref.session) return Status(StatusCode::kPermissionDenied, "");
   EndTicket(ticket->id);
   return LocksChanged{1};
+}
+
+Result<LocksChanged> LockModel::Run(const coord::ReleasePartitions& release) {
+  const Ticket* worker = Find(release.ref);
+  if (worker == nullptr) return LocksChanged{0};
+  if (worker->session != release.ref.session) return Status(StatusCode::kPermissionDenied, "");
+  return LocksChanged{std::erase_if(partitions_, [&](const auto& grant) {
+    return grant.second.worker == worker->id && std::ranges::contains(release.tokens, grant.first);
+  })};
 }
 
 Result<LocksChanged> LockModel::Run(const coord::BreakLock& request) {
@@ -108,6 +123,62 @@ void LockModel::AfterCommand() {
     if (std::exchange(last_granted_lock, lock) != lock || waiter.mode != LockMode::kShared) ++model_.revision_;
     Grant(&waiter, model_.revision_);
   }
+
+  std::erase_if(partitions_, [this](const auto& grant) { return !tickets_.contains(grant.second.worker); });
+  std::set<std::string> partitioned_locks;
+  for (const auto& [id, ticket] : tickets_) {
+    if (ticket.mode == LockMode::kPartitioned) partitioned_locks.insert(ticket.lock);
+  }
+  for (const std::string& lock : partitioned_locks) AssignPartitions(lock);
+}
+
+void LockModel::AssignPartitions(const std::string& lock) {
+  const std::vector<coord::TicketId> workers = WorkersOf(lock);
+  for (std::uint32_t number = 0; number < tickets_.at(workers.front()).places; ++number) {
+    const bool is_owned = std::ranges::any_of(partitions_, [&](const auto& grant) {
+      return grant.second.number == number && tickets_.at(grant.second.worker).lock == lock;
+    });
+    if (is_owned) continue;
+
+    const auto taker = std::ranges::find_if(workers, [this](coord::TicketId worker) {
+      return AssignmentOf(worker).partitions.size() < QuotaOf(tickets_.at(worker));
+    });
+    const Revision token = ++model_.revision_;
+    partitions_[token] = {*taker, number};
+    all_grants_[token] = {*taker, number};
+  }
+}
+
+// Deals the partitions out to the workers like cards, and counts those of `worker`.
+std::size_t LockModel::QuotaOf(const Ticket& worker) const {
+  const std::vector<coord::TicketId> workers = WorkersOf(worker.lock);
+  std::size_t quota = 0;
+  for (std::size_t card = 0; card < worker.places; ++card) {
+    if (workers[card % workers.size()] == worker.id) ++quota;
+  }
+  return quota;
+}
+
+std::vector<coord::TicketId> LockModel::WorkersOf(const std::string& lock) const {
+  std::vector<coord::TicketId> workers;
+  for (const auto& [id, ticket] : tickets_) {
+    if (ticket.lock == lock) workers.push_back(id);
+  }
+  return workers;
+}
+
+coord::Assignment LockModel::AssignmentOf(coord::TicketId worker) const {
+  coord::Assignment assignment;
+  for (const auto& [token, owner] : partitions_) {
+    if (owner.worker != worker) continue;
+    if (assignment.partitions.size() == QuotaOf(tickets_.at(worker))) assignment.stop_from = token;
+    assignment.partitions.push_back({owner.number, token});
+  }
+  return assignment;
+}
+
+std::optional<coord::PartitionOwner> LockModel::GrantOf(Revision token) const {
+  return all_grants_.contains(token) ? std::optional(all_grants_.at(token)) : std::nullopt;
 }
 
 bool LockModel::IsGrantable(const Ticket& waiter) const {
@@ -117,6 +188,7 @@ bool LockModel::IsGrantable(const Ticket& waiter) const {
     if (other.token == 0 || other.mode != waiter.mode) return false;
     ++holders;
   }
+  if (waiter.mode == LockMode::kPartitioned) return true;
   return waiter.mode == LockMode::kShared || holders < (waiter.mode == LockMode::kExclusive ? 1 : waiter.places);
 }
 
@@ -157,13 +229,17 @@ std::vector<coord::Fence> LockModel::FencesOf(std::int64_t session) const {
   for (const auto& [id, ticket] : tickets_) {
     if (ticket.session == session) fences.push_back({0, ticket.lock, ticket.token});
   }
+  for (const auto& [token, owner] : partitions_) {
+    if (tickets_.at(owner.worker).session == session) fences.push_back({0, "", token});
+  }
   return fences;
 }
 
 const Ticket* LockModel::HolderOf(const coord::Fence& fence) const {
   for (const auto& [id, ticket] : tickets_) {
-    if (ticket.token != 0 && ticket.token == fence.granted && (fence.lock.empty() || fence.lock == ticket.lock))
-      return &ticket;
+    const bool has_partition = partitions_.contains(fence.granted) && partitions_.at(fence.granted).worker == id;
+    const bool has_token = has_partition || (ticket.token != 0 && ticket.token == fence.granted);
+    if (has_token && (fence.lock.empty() || fence.lock == ticket.lock)) return &ticket;
   }
   return nullptr;
 }
@@ -174,16 +250,24 @@ bool LockModel::MayWrite(const coord::Envelope& envelope, std::vector<coord::Fen
     if (HolderOf(fence) == nullptr) return false;
     fences.push_back(fence);
   }
-  std::set<std::string> held;
-  for (const coord::Fence& fence : fences) {
-    const Ticket* holder = HolderOf(fence);
-    if (holder != nullptr && holder->mode != LockMode::kShared) held.insert(holder->lock);
-  }
   return envelope.force || std::all_of(guards_.begin(), guards_.end(), [&](const auto& guard) {
            const std::string& first = std::max(key, guard.second);  // The lowest key that could be in both ranges.
            const bool in_range = end.empty() ? first == key : first < end || end == std::string(1, '\0');
-           return !in_range || !first.starts_with(guard.second) || held.contains(guard.first);
+           if (!in_range || !first.starts_with(guard.second)) return true;
+           return std::ranges::any_of(fences, [&](const coord::Fence& fence) {
+             const Ticket* holder = HolderOf(fence);
+             return holder != nullptr && holder->lock == guard.first && Admits(fence, guard.second, key, end);
+           });
          });
+}
+
+// Simulated guards end with a slash, and '0' is the character after it.
+bool LockModel::Admits(const coord::Fence& fence, const std::string& prefix, const std::string& key,
+                       const std::string& end) const {
+  const LockMode mode = HolderOf(fence)->mode;
+  if (!partitions_.contains(fence.granted)) return mode == LockMode::kExclusive || mode == LockMode::kSemaphore;
+  const std::string partition = prefix + std::to_string(partitions_.at(fence.granted).number);
+  return key.starts_with(partition + "/") && end != std::string(1, '\0') && end <= partition + "0";
 }
 
 }  // namespace quorate::sim

@@ -1,5 +1,5 @@
-// LockModel is a simple reference implementation of locks and guards. It keeps all tickets in one map and scans the map
-// for every operation. It is part of Model, which holds the sessions and keys. Not thread-safe.
+// LockModel is a simple reference implementation of locks, partitions and guards. It keeps all tickets in one map and
+// scans the map for every operation. It is part of Model, which holds the sessions and keys. Not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "coord/command.h"
+#include "coord/lock/rows.h"
 
 namespace quorate::sim {
 
@@ -23,6 +24,7 @@ class LockModel {
   Result<coord::TicketState> Run(const coord::AcquireLock& acquire);
   Result<coord::TicketState> Run(const coord::RenewLock& renew);
   Result<coord::LocksChanged> Run(const coord::ReleaseLock& release);
+  Result<coord::LocksChanged> Run(const coord::ReleasePartitions& release);
   Result<coord::LocksChanged> Run(const coord::BreakLock& request);
   Result<coord::LocksChanged> Run(const coord::AddGuard& add);
   Result<coord::LocksChanged> Run(const coord::RemoveGuard& remove);
@@ -38,11 +40,15 @@ class LockModel {
   // Returns the granted ticket that matches `fence`, or null.
   const coord::Ticket* HolderOf(const coord::Fence& fence) const;
   // Returns whether a write to `key`, or to [key, end), is allowed. Every fence in `envelope` must be held. Unless the
-  // write is forced, each guard on the range also needs a non-shared hold of its lock, shown by a fence in `envelope`
-  // or `fences`.
+  // write is forced, each guard on the range also needs a fence of its lock, in `envelope` or `fences`, that admits
+  // the range.
   bool MayWrite(const coord::Envelope& envelope, std::vector<coord::Fence> fences, const std::string& key,
                 const std::string& end) const;
   Revision TokenOf(coord::TicketId ticket) const;  // Also works for ended tickets. Zero if never granted.
+  // Returns the worker and number of the partition that was granted with `token`, even if that grant has ended.
+  std::optional<coord::PartitionOwner> GrantOf(Revision token) const;
+  coord::Assignment AssignmentOf(coord::TicketId worker) const;
+  std::vector<coord::TicketId> WorkersOf(const std::string& lock) const;  // Oldest first.
   bool WasBroken(coord::TicketId ticket) const { return broken_.contains(ticket); }
 
  private:
@@ -51,6 +57,10 @@ class LockModel {
   bool WaitExpired(const coord::Ticket& ticket) const;
   void Grant(coord::Ticket* ticket, Revision token);
   void EndTicket(coord::TicketId id);
+  void AssignPartitions(const std::string& lock);
+  std::size_t QuotaOf(const coord::Ticket& worker) const;
+  bool Admits(const coord::Fence& fence, const std::string& prefix, const std::string& key,
+              const std::string& end) const;
 
   Model& model_;
   std::map<coord::TicketId, coord::Ticket> tickets_;
@@ -58,6 +68,8 @@ class LockModel {
   std::set<std::pair<std::string, std::string>> guards_;    // (lock, prefix)
   std::map<coord::TicketId, Revision> tokens_;
   std::set<coord::TicketId> broken_;
+  std::map<Revision, coord::PartitionOwner> partitions_;  // The current grants, by token.
+  std::map<Revision, coord::PartitionOwner> all_grants_;
 };
 
 }  // namespace quorate::sim

@@ -105,7 +105,8 @@ bool Grows(const coord::TxnRequest& txn) {
 bool Grows(const coord::CommandBody& body) {
   if (const auto* txn = std::get_if<coord::TxnRequest>(&body)) return Grows(*txn);
   if (const auto* change = std::get_if<coord::ChangeConsul>(&body)) return change->adds_bytes != 0;
-  return std::holds_alternative<coord::PutRequest>(body) || std::holds_alternative<coord::LeaseGrantRequest>(body);
+  return std::holds_alternative<coord::PutRequest>(body) || std::holds_alternative<coord::IncrementRequest>(body) ||
+         std::holds_alternative<coord::LeaseGrantRequest>(body);
 }
 
 const std::vector<coord::RequestOp>& Branch(const coord::TxnRequest& txn, bool succeeded) {
@@ -261,6 +262,16 @@ coord::CommandOutcome Model::Run(const coord::PutRequest& put) {
   const Status valid = Validate(put);
   if (valid.ok() && !MayWrite(put.key)) return Refused(StatusCode::kFailedPrecondition);
   return valid.ok() ? Good(Perform(put)) : Refused(valid.code());
+}
+
+// Simulated clients increment only keys that hold small numbers.
+coord::CommandOutcome Model::Run(const coord::IncrementRequest& increment) {
+  if (!MayWrite(increment.key)) return Refused(StatusCode::kFailedPrecondition);
+
+  const std::optional<store::KeyValue> before = Latest(increment.key);
+  const std::int64_t sum = (before ? std::stoll(std::string(before->value.view())) : 0) + increment.by;
+  Perform(coord::PutRequest{.key = increment.key, .value = Bytes(std::to_string(sum)), .ignore_lease = true});
+  return Good(coord::IncrementResponse{sum});
 }
 
 coord::CommandOutcome Model::Run(const coord::DeleteRangeRequest& erase) {
@@ -541,6 +552,7 @@ struct BodyPrinter {
     out << "deleted " << erased.deleted;
     for (const store::KeyValue& kv : erased.prev_kvs) out << " " << Digest(kv);
   }
+  void operator()(const coord::IncrementResponse& increment) const { out << "incremented to " << increment.value; }
   void operator()(const coord::RangeResponse& range) const { out << Digest(range); }
   void operator()(const std::shared_ptr<const coord::TxnResponse>& nested) const { (*this)(*nested); }
   void operator()(const coord::TxnResponse& txn) const {

@@ -64,6 +64,7 @@ class Model {
   using Path = std::vector<bool>;  // which branch each transaction takes, in order of execution
 
   coord::CommandOutcome Run(const coord::PutRequest& put);
+  coord::CommandOutcome Run(const coord::IncrementRequest& increment);
   coord::CommandOutcome Run(const coord::DeleteRangeRequest& erase);
   coord::CommandOutcome Run(const coord::TxnRequest& txn);
   coord::CommandOutcome Run(const coord::CompactRequest& compact);

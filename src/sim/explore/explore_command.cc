@@ -70,7 +70,7 @@ void Declare(CLI::App& app, Flags& flags) {
 }
 
 int Fail(const std::string& why) {
-  std::fprintf(stderr, "quorate sim explore: %s\n", why.c_str());
+  std::fprintf(stderr, "quorate-sim explore: %s\n", why.c_str());
   return kCouldNotRun;
 }
 
@@ -91,7 +91,7 @@ int ExploreMain(int argc, char** argv) {
   const Result<consensus::Protocol> protocol = consensus::ParseProtocol(flags.protocol);
   if (!protocol.ok()) return Fail(protocol.status().message());
   if (!flags.scope.bug.empty() && FindSeededBug(flags.scope.bug) == nullptr) {
-    return Fail("no seeded bug \"" + flags.scope.bug + "\" in this build: quorate sim --list-bugs shows them");
+    return Fail("no seeded bug \"" + flags.scope.bug + "\" in this build: quorate-sim --list-bugs shows them");
   }
   SetLogLevel(LogLevel::kError);
   flags.scope.protocol = *protocol;

@@ -1,4 +1,4 @@
-// `quorate sim explore`: the exhaustive explorer from the command line.
+// `quorate-sim explore`: the exhaustive explorer from the command line.
 #pragma once
 
 namespace quorate::sim::explore {

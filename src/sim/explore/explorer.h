@@ -3,7 +3,7 @@
 //
 // A global state is the replicas' local states, what is under way on each link, the history that the checks need, and
 // what is left of the scope's budgets. The walk ends when no new state is left, at the first violation (with a shortest
-// path to it), or at a stated depth or number of states. Used by `quorate sim explore` and by tests. Thread rule: one
+// path to it), or at a stated depth or number of states. Used by `quorate-sim explore` and by tests. Thread rule: one
 // thread.
 //
 // Invariants:

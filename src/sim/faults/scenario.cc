@@ -76,6 +76,7 @@ const std::vector<Field>& Fields() {
       {"cluster.reactors", 1, 2, 0, 8, 1, [](S s, N n) { s.reactors = ToSpan(n); }},
       {"clients.keys", 1, 2, 1, 64, 1, [](S s, N n) { s.keys = ToSpan(n); }},
       {"clients.locks", 1, 2, 0, 16, 1, [](S s, N n) { s.lockers = ToSpan(n); }},
+      {"clients.workers", 1, 2, 0, 16, 1, [](S s, N n) { s.workers = ToSpan(n); }},
       {"clients.sessions", 1, 2, 0, 16, 1, [](S s, N n) { s.sessions = ToSpan(n); }},
       {"clients.zookeeper", 1, 2, 0, 16, 1, [](S s, N n) { s.zookeeper = ToSpan(n); }},
       {"clients.consul", 1, 2, 0, 16, 1, [](S s, N n) { s.consul = ToSpan(n); }},

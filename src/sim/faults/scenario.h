@@ -54,6 +54,7 @@ struct Scenario {
   std::optional<Span> keys;
   std::optional<Span> sessions;  // clients that pipeline the commands of a session
   Span lockers;                  // clients that take locks
+  Span workers;                  // clients that share the partitions of a lock
   Span zookeeper;                // clients of ZooKeeper's port
   Span consul;                   // and of Consul's
   Span transactions;             // clients of transactions across spaces, in the place of each space's own

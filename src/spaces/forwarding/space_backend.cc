@@ -92,6 +92,10 @@ void SpaceBackend::Propose(const coord::RequestContext& context, coord::Command&
           });
     }
   }
+  if (!PeersUnderstand(coord::LevelOf(command.body))) {
+    channel_.Post([done = std::move(done)] { done(coord::errors::NotCapable()); });
+    return;
+  }
   calls_.Add({MessageType::kPropose, context, Encode(false, command),
               [kind = command.body.index(), done = std::move(done)](const Status& status, WireCodec& in, NodeId) {
                 in.Require(DecodeOversizeBytes(status, in) == 0);
@@ -113,6 +117,12 @@ void SpaceBackend::ProposeIfSmall(coord::RequestContext context, coord::Command 
                 if (bytes != 0) return done(worker::TooLarge<coord::CommandBody>{body, bytes});
                 done(DecodeOutcomeReply(status, in, body.index()));
               }});
+}
+
+// An offloaded space must not read the system group. It forwards to its own replica, which checks the level.
+bool SpaceBackend::PeersUnderstand(std::uint32_t level) const {
+  return level <= coord::kFeatureLevelFloor || worker::Strand::CallerIsOffloaded() ||
+         context_.space_context.system_group.machine().feature_level() >= level;
 }
 
 // The local replica can answer a request after the route has moved away from it. Recording its view keeps later reads
@@ -184,8 +194,7 @@ std::optional<bool> SpaceBackend::PendingWithoutForwarding(const coord::Query& q
 
   // An offloaded space must not read the system group. Its own replica serves, and is about to catch up.
   if (worker::Strand::CallerIsOffloaded()) return true;
-  const bool is_known_to_peers = context_.space_context.system_group.machine().feature_level() >= coord::kDeadRowsLevel;
-  return is_known_to_peers ? std::nullopt : std::optional(false);
+  return PeersUnderstand(coord::kDeadRowsLevel) ? std::nullopt : std::optional(false);
 }
 
 std::uint64_t SpaceBackend::PinIdOf(const std::shared_ptr<const void>& owner) {
@@ -249,6 +258,11 @@ void SpaceBackend::Admit(const coord::RequestContext& context, coord::Privilege 
 void SpaceBackend::AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
                                    std::function<void(Result<coord::Answer>)> done) {
   const auto& wait = std::get<coord::AwaitTicket>(query);
+  if (wait.cursor && !PeersUnderstand(coord::kPartitionsLevel)) {
+    done(coord::errors::NotCapable());
+    return;
+  }
+
   const std::pair key(wait.ticket, wait.listener);
   ForwardedCalls::Call call =
       MakeReadCall(context, query, [this, self = self_, key, done = std::move(done)](auto result) {

@@ -106,6 +106,7 @@ class SpaceBackend final : public coord::Backend, public worker::FastPath {
   void Forward(MessageType type, const coord::RequestContext& context, std::string body, Done done);
   void AwaitLockTicket(const coord::RequestContext& context, const coord::Query& query,
                        std::function<void(Result<coord::Answer>)> done);
+  bool PeersUnderstand(std::uint32_t level) const;
   void CancelLockWait(const coord::CancelAwaitTicket& stop);
   std::vector<coord::MemberInfo> Members() const;
   void ListMembers(std::function<void(Result<coord::Answer>)> done);

@@ -99,6 +99,9 @@ static void Serialize(WireCodec& wire, coord::RangeResponse& range) {
 static void Serialize(WireCodec& wire, coord::PutResponse& put) {
   wire(put.prev_kv);
 }
+static void Serialize(WireCodec& wire, coord::IncrementResponse& increment) {
+  wire(increment.value);
+}
 static void Serialize(WireCodec& wire, coord::DeleteRangeResponse& erased) {
   wire(erased.deleted, erased.prev_kvs);
 }
@@ -146,10 +149,14 @@ static void Serialize(WireCodec& wire, coord::AlarmResponse& response) {
 static void Serialize(WireCodec& wire, coord::AssignTokenResponse& token) {
   wire(token.index);
 }
+static void Serialize(WireCodec& wire, coord::Partition& partition) {
+  wire(partition.number, partition.token);
+}
 static void Serialize(WireCodec& wire, coord::TicketInfo& ticket) {
   wire(ticket.id, ticket.lock, ticket.owner, ticket.user, ticket.session, ticket.owns_session, ticket.call,
        ticket.thread, ticket.mode, ticket.places, ticket.since_ns, ticket.wait_until_ns, ticket.token, ticket.age_ms,
        ticket.ttl_ms, ticket.ttl_left_ms, ticket.wait_left_ms);
+  if (ticket.mode == coord::LockMode::kPartitioned) wire(ticket.assignment.partitions, ticket.assignment.stop_from);
 }
 static void Serialize(WireCodec& wire, coord::TicketState& state) {
   wire(state.end_status, state.ticket);
@@ -281,8 +288,11 @@ static void Serialize(WireCodec& wire, coord::LockIncident& incident) {
 static void Serialize(WireCodec& wire, coord::LockList& list) {
   wire(list.locks, list.more, list.incidents);
 }
+// A cursor ends the message. Version 0.9.0 never sees one, because it needs kPartitionsLevel.
 static void Serialize(WireCodec& wire, coord::AwaitTicket& query) {
   wire(query.lock, query.ticket, query.notify_on_grant);
+  if (wire.decoding() && !wire.in()->AtEnd()) query.cursor.emplace();
+  if (query.cursor) wire(query.cursor->newest_token, query.cursor->stop_from);
 }
 static void Serialize(WireCodec& wire, coord::CancelAwaitTicket& query) {
   wire(query.ticket, query.listener);

@@ -50,8 +50,9 @@ class AuthMatrixTest : public AuthFixture {
     const std::string locks = "/quorate.v1.Locks/", name = "\x0a\x01k";
     for (const char* path : {"Acquire", "Hold"}) examples_[locks + path] = name + "\x30\x64";  // a TTL
     for (const char* path : {"Guard", "Unguard"}) examples_[locks + path] = name + "\x12\x01p";
-    for (const char* path : {"Renew", "Release", "AwaitEnd", "Check"})
+    for (const char* path : {"Renew", "Release", "ReleasePartitions", "FollowPartitions", "AwaitEnd", "Check"})
       examples_[locks + path] = name + "\x10\x01\x18\x01";
+    examples_["/quorate.v1.Keys/Increment"] = name;
     examples_["/quorate.v1.Transactions/Begin"] = examples_["/quorate.v1.Transactions/List"] = "";
     for (const char* path : {"Decide", "Abort", "Get", "Prepare"}) {  // an id is the first field of each
       examples_[std::string("/quorate.v1.Transactions/") + path] =

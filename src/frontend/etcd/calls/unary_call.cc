@@ -17,7 +17,8 @@ namespace {
 
 bool OnlyPuts(const coord::CommandBody& body) {
   const auto* txn = std::get_if<coord::TxnRequest>(&body);
-  if (txn == nullptr) return std::holds_alternative<coord::PutRequest>(body);
+  if (txn == nullptr)
+    return std::holds_alternative<coord::PutRequest>(body) || std::holds_alternative<coord::IncrementRequest>(body);
   const auto reads_or_puts = [](const coord::RequestOp& op) {
     return std::holds_alternative<coord::PutRequest>(op) || std::holds_alternative<coord::RangeRequest>(op);
   };

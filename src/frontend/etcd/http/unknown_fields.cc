@@ -84,11 +84,22 @@ constexpr LikelyMistake kLikelyMistakes[] = {
 };
 
 // These requests act on the space that the header quorate-space selects. A space in their body would be ignored.
-constexpr std::string_view kRequestsWithoutSpace[] = {
-    "quorate.v1.AcquireRequest", "quorate.v1.TicketRequest",    "quorate.v1.CheckRequest", "quorate.v1.GuardRequest",
-    "quorate.v1.BreakRequest",   "quorate.v1.ListLocksRequest", "quorate.v1.BeginRequest", "quorate.v1.DecideRequest",
-    "quorate.v1.AbortRequest",   "quorate.v1.GetRequest",       "quorate.v1.ListRequest",  "quorate.v1.ResolveRequest",
-    "quorate.v1.CountRequest"};
+constexpr std::string_view kRequestsWithoutSpace[] = {"quorate.v1.AcquireRequest",
+                                                      "quorate.v1.TicketRequest",
+                                                      "quorate.v1.CheckRequest",
+                                                      "quorate.v1.GuardRequest",
+                                                      "quorate.v1.BreakRequest",
+                                                      "quorate.v1.ListLocksRequest",
+                                                      "quorate.v1.BeginRequest",
+                                                      "quorate.v1.DecideRequest",
+                                                      "quorate.v1.AbortRequest",
+                                                      "quorate.v1.GetRequest",
+                                                      "quorate.v1.ListRequest",
+                                                      "quorate.v1.ResolveRequest",
+                                                      "quorate.v1.CountRequest",
+                                                      "quorate.v1.IncrementRequest",
+                                                      "quorate.v1.FollowPartitionsRequest",
+                                                      "quorate.v1.ReleasePartitionsRequest"};
 constexpr std::string_view kNamesForSpace[] = {"space", "spacename", "quoratespace", "namespace"};  // Normalized.
 
 std::string NormalizeFieldName(std::string_view name) {

@@ -14,6 +14,7 @@
 #include "frontend/etcd/kv/operation_count.h"
 #include "frontend/etcd/kv/send_response.h"
 #include "frontend/etcd/kv/wire_encoder.h"
+#include "quorate/keys.pb.h"
 
 namespace quorate::frontend::etcd {
 namespace {
@@ -198,6 +199,24 @@ void KvService::Put(std::string_view message, const Reply& reply) {
   coord::PutRequest request = FromWire(&put_message_);
   if (const Status status = coord::CheckPut(request); !status.ok()) return reply.Fail(status);
   ProposeAndAnswer<etcdserverpb::PutResponse, coord::PutResponse>(message.size(), std::move(request), reply);
+}
+
+// The command reads a value, but its response is always small.
+void KvService::Increment(std::string_view message, const Reply& reply) {
+  v1::IncrementRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  if (wire.key().empty() || message.size() > wiring_.options.max_request_bytes) {
+    reply.Fail(wire.key().empty() ? coord::errors::EmptyKey() : RequestTooLarge());
+    return;
+  }
+
+  const auto answer = [this, reply](const coord::CommandOutcome& outcome) {
+    v1::IncrementResponse response;
+    response.set_value(std::get<coord::IncrementResponse>(outcome.body).value);
+    FillHeader(wiring_.backend, outcome.revision, response.mutable_header());
+    reply.Send(response);
+  };
+  ProposeInTurn(wiring_, coord::IncrementRequest{std::move(*wire.mutable_key()), wire.by()}, 0, reply, answer);
 }
 
 void KvService::DeleteRange(std::string_view message, const Reply& reply) {

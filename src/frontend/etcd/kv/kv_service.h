@@ -1,4 +1,4 @@
-// etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact.
+// etcdserverpb.KV: Range, Put, DeleteRange, Txn, Compact. Also quorate.v1.Keys.
 //
 // Used by EtcdFrontend. Thread rule: the reactor's thread. Each method checks with coord's checks (their texts are
 // etcd's), then proposes, or reads this member's state behind a read barrier.
@@ -22,6 +22,7 @@ class KvService {
 
   void Range(std::string_view message, const Reply& reply);
   void Put(std::string_view message, const Reply& reply);
+  void Increment(std::string_view message, const Reply& reply);
   void DeleteRange(std::string_view message, const Reply& reply);
   void Txn(std::string_view message, const Reply& reply);
   void Compact(std::string_view message, const Reply& reply);

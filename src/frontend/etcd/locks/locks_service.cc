@@ -4,6 +4,7 @@
 
 #include "frontend/etcd/kv/convert.h"
 #include "frontend/etcd/locks/acquire_call.h"
+#include "frontend/etcd/locks/follow_partitions_call.h"
 #include "frontend/etcd/locks/messages.h"
 
 namespace quorate::frontend::etcd {
@@ -86,6 +87,10 @@ std::unique_ptr<net::CallHandler> LocksService::OpenAwaitEnd(net::ServerCall& ca
                                                              const std::shared_ptr<CallAuth>& auth) {
   return TicketCall::MakeHandler(std::make_shared<AwaitEndCall>(context_, call, auth));
 }
+std::unique_ptr<net::CallHandler> LocksService::OpenFollowPartitions(net::ServerCall& call,
+                                                                     const std::shared_ptr<CallAuth>& auth) {
+  return TicketCall::MakeHandler(std::make_shared<FollowPartitionsCall>(context_, call, auth));
+}
 
 void LocksService::Renew(std::string_view message, const Reply& reply) {
   v1::TicketRequest wire;
@@ -97,6 +102,12 @@ void LocksService::Release(std::string_view message, const Reply& reply) {
   v1::TicketRequest wire;
   if (!ParseRequest(message, &wire, reply)) return;
   ChangeLocks<v1::ReleaseResponse>(backend(), coord::ReleaseLock{FromWire(wire)}, reply);
+}
+
+void LocksService::ReleasePartitions(std::string_view message, const Reply& reply) {
+  v1::ReleasePartitionsRequest wire;
+  if (!ParseRequest(message, &wire, reply)) return;
+  ChangeLocks<v1::ReleaseResponse>(backend(), FromWire(wire), reply);
 }
 
 void LocksService::Guard(std::string_view message, const Reply& reply) {

@@ -26,8 +26,10 @@ class LocksService {
   std::unique_ptr<net::CallHandler> OpenAcquire(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
   std::unique_ptr<net::CallHandler> OpenHold(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
   std::unique_ptr<net::CallHandler> OpenAwaitEnd(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
+  std::unique_ptr<net::CallHandler> OpenFollowPartitions(net::ServerCall& call, const std::shared_ptr<CallAuth>& auth);
   void Renew(std::string_view message, const Reply& reply);
   void Release(std::string_view message, const Reply& reply);
+  void ReleasePartitions(std::string_view message, const Reply& reply);
   void Check(std::string_view message, const Reply& reply);
   void Guard(std::string_view message, const Reply& reply);
   void Unguard(std::string_view message, const Reply& reply);

@@ -31,6 +31,10 @@ coord::TicketRef FromWire(const v1::TicketRequest& wire) {
   return {wire.name(), wire.session(), wire.ticket(), wire.call()};
 }
 
+coord::ReleasePartitions FromWire(const v1::ReleasePartitionsRequest& wire) {
+  return {.ref = {wire.name(), wire.session(), wire.ticket()}, .tokens = {wire.tokens().begin(), wire.tokens().end()}};
+}
+
 coord::LocksQuery FromWire(const v1::ListLocksRequest& wire) {
   return {.lock = wire.name(),
           .prefix = wire.prefix(),
@@ -38,6 +42,11 @@ coord::LocksQuery FromWire(const v1::ListLocksRequest& wire) {
           .locks_max = wire.limit() == 0 ? kListedMax : std::min(wire.limit(), kListedMax),
           .tickets_max = wire.tickets() == 0 ? kListedTicketsDefault : std::min(wire.tickets(), kListedMax),
           .incidents = wire.incidents()};
+}
+
+void ToWire(const coord::Partition& partition, v1::Partition* wire) {
+  wire->set_number(partition.number);
+  wire->set_token(partition.token);
 }
 
 void ToWire(const coord::TicketInfo& ticket, v1::Ticket* wire) {
@@ -55,6 +64,8 @@ void ToWire(const coord::TicketInfo& ticket, v1::Ticket* wire) {
   wire->set_ttl_ms(ticket.ttl_ms);
   wire->set_ttl_left_ms(ticket.ttl_left_ms);
   wire->set_wait_left_ms(ticket.wait_left_ms);
+  for (const coord::Partition& partition : ticket.assignment.partitions) ToWire(partition, wire->add_partitions());
+  wire->set_stop_from(ticket.assignment.stop_from);
 }
 
 void ToWire(const coord::TicketState& state, v1::TicketResponse* wire) {

@@ -8,8 +8,10 @@ namespace quorate::frontend::etcd {
 
 coord::AcquireLock FromWire(const v1::AcquireRequest& wire);
 coord::TicketRef FromWire(const v1::TicketRequest& wire);
+coord::ReleasePartitions FromWire(const v1::ReleasePartitionsRequest& wire);
 coord::LocksQuery FromWire(const v1::ListLocksRequest& wire);
 
+void ToWire(const coord::Partition& partition, v1::Partition* wire);
 void ToWire(const coord::TicketInfo& ticket, v1::Ticket* wire);
 void ToWire(const coord::TicketState& state, v1::TicketResponse* wire);
 void ToWire(const coord::LocksChanged& changed, v1::ReleaseResponse* wire);

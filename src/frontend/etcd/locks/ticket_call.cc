@@ -42,7 +42,8 @@ bool TicketCall::Parse(std::string_view message, google::protobuf::MessageLite* 
   return false;
 }
 
-void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant) {
+void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant,
+                             std::optional<coord::AssignmentCursor> cursor) {
   const auto stop = Bind([this] {
     OnServerStopping();
     if (open()) Finish(ServerStopped());
@@ -50,7 +51,7 @@ void TicketCall::AwaitUpdate(const coord::RequestContext& context, const coord::
   if (!call_->WhenDraining(stop)) return stop();
   const std::uint64_t listener = wiring().random.Next();
   awaiting_[listener] = name.ticket;
-  wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, listener},
+  wiring().backend.Read(context, coord::AwaitTicket{name.lock, name.ticket, or_grant, listener, cursor},
                         Bind([this, listener, ticket = name.ticket](const Result<coord::Answer>& update) {
                           awaiting_.erase(listener);
                           if (!open()) return;

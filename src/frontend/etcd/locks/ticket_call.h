@@ -45,9 +45,10 @@ class TicketCall : public std::enable_shared_from_this<TicketCall>, private Lead
   net::ServerCall& call() const { return *call_; }
   coord::RequestContext ClientContext() const;
   bool Parse(std::string_view message, google::protobuf::MessageLite* request);  // On failure, also ends the call.
-  // Calls OnTicketUpdate when the ticket ends or, if `or_grant` is set, when it is granted. A call may await several
-  // tickets.
-  void AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant);
+  // Calls OnTicketUpdate when the ticket ends, or as coord::AwaitTicket describes for `or_grant` and `cursor`. A call
+  // may await several tickets.
+  void AwaitUpdate(const coord::RequestContext& context, const coord::TicketRef& name, bool or_grant,
+                   std::optional<coord::AssignmentCursor> cursor = std::nullopt);
   // If `required` is set, a lasting loss of the leader fails the call. A partitioned member learns of no updates, so
   // the client should try another member.
   void SetRequireLeader(bool required);
