@@ -18,7 +18,7 @@ import quorate.aio
 
 KINDS = {quorate.OutcomeUnknown: "unknown", quorate.Unavailable: "unavailable", quorate.Fenced: "fenced", quorate.LockBusy: "busy",
          quorate.Deadlock: "deadlock", quorate.LockLost: "lost", quorate.Compacted: "compacted", quorate.TransactionAborted: "aborted",
-         quorate.AlreadyCommitted: "committed", quorate.PartialRollback: "partial"}
+         quorate.AlreadyCommitted: "committed", quorate.PartialRollback: "partial", quorate.TransactionConflict: "conflict"}
 
 
 def setting(name):
@@ -40,6 +40,10 @@ def in_parallel(threads, function):
 
 def optional(word):
     return "" if word == "-" else word
+
+
+def describe_item(item):
+    return f"{item.key.decode()} {item.value.decode()}" if item else ""
 
 
 def describe_instances(instances):
@@ -103,6 +107,23 @@ class Commands:
     def cas(self, key, revision, value, lock):
         return int(self.client.compare_and_swap(key, int(revision), value, fence=self.token(lock)))
 
+    def increment(self, key, by, lock):
+        return self.client.increment(key, int(by), fence=self.token(lock))
+
+    def put_ttl(self, key, value, ttl, lock):
+        return self.client.put(key, value, ttl=int(ttl), fence=self.token(lock))
+
+    def delete_prefix(self, prefix, lock):
+        return self.client.delete_prefix(optional(prefix), fence=self.token(lock))
+
+    def scan_begin(self, prefix):
+        self.scan = self.client.scan(prefix)
+        return describe_item(next(self.scan, None))
+
+    def scan_rest(self):
+        items = list(self.scan)
+        return f"{len(items)} {describe_item(items[-1] if items else None)}"
+
     def watch(self, prefix, revision):
         self.events = self.client.watch(prefix, prefix=True, from_revision=int(revision))
 
@@ -158,6 +179,17 @@ class Commands:
             if end.endswith("rollback"):
                 sale.rollback()
         return sale.id
+
+    def tx_get(self, key, row):
+        self.transaction = self.client.begin({"orders": quorate.PostgreSQL(self.orders)}, limit=int(setting("TIMEOUT_MS")) / 1000)
+        self.orders.execute("UPDATE account SET amount = amount + 1 WHERE id = %s", (int(row),))
+        value = self.transaction.get(key)
+        return "-" if value is None else value.decode()
+
+    def tx_put(self, key, value):
+        with self.transaction as transaction:
+            transaction.put(key, value)
+            return transaction.get(key).decode()
 
     def outcome(self, id):
         return self.client.outcome(id).name.lower()
@@ -226,6 +258,30 @@ class Commands:
                 self.client.put(name + "/last", value, fence=turn.token)
             say("event stopped")
         self.last_recipe = self.client.lead(name, value, work, ttl=int(ttl))
+
+    def share(self, name, partitions, ttl, mode):
+        def work(partition, token):
+            say("event start", partition, token.number)
+            try:
+                if mode == "failing":
+                    raise RuntimeError("on purpose")
+                token.stop.wait()
+                if mode == "stuck":
+                    say("event asked", partition)
+                    self.unstuck.wait()
+            finally:
+                say("event stop", partition, token.number)
+        self.unstuck = threading.Event()
+        self.last_recipe = self.worker = self.client.share(name, partitions=int(partitions), run=work, ttl=int(ttl))
+
+    def unstick(self):
+        self.unstuck.set()
+
+    def partitions(self):
+        return " ".join(map(str, self.worker.partitions()))
+
+    def close_share(self):
+        self.worker.close()
 
     def lead_paused(self, name, ttl):
         def work(turn):
@@ -297,6 +353,8 @@ def main():
             say("ok", "" if result is None else result)
         except quorate.QuorateError as error:
             say("error", KINDS.get(type(error), "denied" if error.code == quorate.Code.PERMISSION_DENIED else "other"), error)
+        except ValueError as error:
+            say("error other", error)
 
 
 if __name__ == "__main__":

@@ -11,12 +11,14 @@ from ._client import Client
 from ._databases import Branch, Database, MariaDB, PostgreSQL
 from ._draft import Draft
 from ._errors import (AlreadyCommitted, Code, Compacted, Deadlock, Fenced, LockBusy, LockLost, OutcomeUnknown, PartialRollback, QuorateError,
-                      TransactionAborted, Unavailable)
+                      TransactionAborted, TransactionConflict, Unavailable)
 from ._lock import Lock, Mutex
 from ._recipes import Recipe, RecipeState, Turn
 from ._registration import Registration
+from ._scan import Scan
 from ._services import Instance, ServiceFollower, ServiceRegistration
 from ._session import LockState
+from ._share import PartitionToken, Share
 from ._transaction import Outcome, Transaction
 from ._values import Event, KeyValue, Leader, Listing, Token
 from ._watch import Watch
@@ -24,6 +26,6 @@ from ._watch import Watch
 __all__ = [
     "AlreadyCommitted", "Branch", "Cache", "Client", "Code", "Compacted", "Database", "Deadlock", "Draft", "Event", "Fenced", "Group", "Instance",
     "KeyValue", "Leader", "Listing", "Lock", "LockBusy", "LockLost", "LockState", "MariaDB", "Mutex", "Outcome", "OutcomeUnknown", "PartialRollback",
-    "PostgreSQL", "QuorateError", "Recipe", "RecipeState", "Registration", "ServiceFollower", "ServiceRegistration", "Token", "Transaction",
-    "TransactionAborted", "Turn", "Unavailable", "Watch",
+    "PartitionToken", "PostgreSQL", "QuorateError", "Recipe", "RecipeState", "Registration", "Scan", "ServiceFollower", "ServiceRegistration",
+    "Share", "Token", "Transaction", "TransactionAborted", "TransactionConflict", "Turn", "Unavailable", "Watch",
 ]

@@ -3,14 +3,13 @@ import math
 from collections.abc import Callable
 
 from ._core import Core
-from ._errors import Code, QuorateError, Unavailable
+from ._errors import Code, Compacted, Unavailable
 from ._recipes import Recipe
 from ._registration import Registration
+from ._scan import Pages
 from ._threads import real_lock
-from ._values import Data, Event, Json, KeyValue, Listing, decode_listing, encode, key_range, to_bytes
+from ._values import Data, Event, Json, KeyValue, Listing, key_range, to_bytes
 from ._watch import WatchStream
-
-PAGE_KEYS = 1000
 
 
 class Cache(Recipe):
@@ -52,9 +51,7 @@ class Cache(Recipe):
         # A lost connection may hide a restore. The keys are read again as they were at the cache's revision, so no change is skipped.
         try:
             read = await self._list(self._revision)
-        except QuorateError as error:
-            if error.code != Code.OUT_OF_RANGE:
-                raise
+        except Compacted:
             read = await self._list(0)
 
         stream = WatchStream(self._core.cluster, self._keys, self._revision + 1, read)
@@ -72,21 +69,16 @@ class Cache(Recipe):
 
     async def _list(self, revision: int) -> Json:
         """Applies the differences from the keys at `revision`, or from the newest ones. Returns the first response."""
-        body: Json = {**self._keys, "limit": PAGE_KEYS, "revision": revision}
+        pages = Pages(self._core.cluster, self._name, revision)
         first: Json = {}
         changes: list[Event] = []
         missing = set(self._items)
-        while True:
-            response = await self._core.cluster.call("kv/range", body, deadline=math.inf)
-            page = decode_listing(response)
-            first = first or response
-            body["revision"] = revision = revision or page.revision
-            changes += [Event(item.key, item.value, item.mod_revision) for item in page.items if self._items.get(item.key) != item]
-            missing.difference_update(item.key for item in page.items)
-            if not response.get("more"):
-                break
-            body["key"] = encode(page.items[-1].key + b"\0")
-        self._apply(changes + [Event(key, None, revision) for key in missing], revision)
+        while pages.has_more:
+            response = await pages.read(math.inf)
+            first, items = first or response, pages.advance(response)
+            changes += [Event(item.key, item.value, item.mod_revision) for item in items if self._items.get(item.key) != item]
+            missing.difference_update(item.key for item in items)
+        self._apply(changes + [Event(key, None, pages.revision) for key in missing], pages.revision)
         return {"header": first["header"]}
 
     def _apply(self, events: list[Event], revision: int) -> None:

@@ -14,13 +14,16 @@ from ._core import Core
 from ._databases import Database
 from ._draft import Draft, transact
 from ._http import Endpoint
+from ._inline import run_inline
 from ._lock import Lock, Mutex, OnChange, thread_number
-from ._loop import Listener, call_soon, clean_up, run
+from ._loop import Listener, clean_up, run
 from ._once_per import OncePer
 from ._profile import read_profile
 from ._recipes import Job, Lead, Recipe, Turn, running_recipe
 from ._registration import Registration
+from ._scan import Scan
 from ._services import OnInstances, ServiceFollower, ServiceRegistration
+from ._share import PartitionToken, Share
 from ._tickets import LockOptions
 from ._transaction import Outcome, Transaction, outcome_of
 from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
@@ -33,7 +36,7 @@ def _close_idle_connections(cores: dict[int, Core]) -> None:
     core = cores.get(os.getpid())
     while core:
         core.cluster.pool.keeps_idle = False
-        call_soon(core.cluster.pool.close_idle)
+        core.cluster.pool.close_idle()
         core = core.consul
 
 
@@ -55,7 +58,7 @@ class Client:
         tls: The CA and the client's certificate. If it is set, endpoints without a scheme use TLS.
         timeout: The seconds that a request may take, including failover.
         credentials: Returns a user and a password for each login, in place of `user` and `password`. It runs on another thread.
-        end_recipes_on_refusal: Let a refusal end lead(), once_per() and observe() also after their start.
+        end_recipes_on_refusal: Let a refusal end lead(), share(), once_per() and observe() also after their start.
         consul_endpoints: The members' Consul ports, such as "host:8500". register_service() and follow_service() need them.
         consul_token: The token for those ports, if they have ACLs.
     """
@@ -104,6 +107,18 @@ class Client:
     def lead(self, name: str, value: str, function: Callable[[Turn], object], *, ttl: int = 10) -> Recipe:
         """Runs `function` on another thread whenever this process leads. It should return when Turn.stop is set, and resigns by returning."""
         return Lead(self._core(), LockOptions(name, ttl, value), Job(function))._start_blocking(None)
+
+    def share(self, name: str, partitions: int, run: Callable[[int, PartitionToken], object], *, ttl: int = 10, owner: str = "",
+              timeout: float = math.inf) -> Share:
+        """Joins the workers that share the partitions 0 to `partitions` - 1. Returns once this process is a worker.
+
+        Args:
+            partitions: From 1 to 16,384. If the other workers have passed another number, this call fails.
+            run: Called with each partition of this worker and its token, on a thread of its own. It should return when `token.stop` is set.
+                If it ends sooner, it is called again after a pause.
+            owner: Describes the worker to operators, in at most 256 bytes.
+        """
+        return Share(self._core(), LockOptions(name, ttl, owner, partitions=partitions), Job(run))._start_blocking(timeout)
 
     def observe(self, name: str) -> Iterator[Leader | None]:
         """Yields the leader, or None for a vacancy, and then each change until the client is closed. A short-lived state may be skipped."""
@@ -185,31 +200,50 @@ class Client:
 
     def guard(self, lock: str, prefix: Data) -> None:
         """Makes every further write to a key with the prefix need a valid token of the lock."""
-        run(self._core().guard(lock, prefix))
+        run_inline(self._core().guard(lock, prefix))
 
     def holds(self, token: Token) -> bool:
         """Asks the cluster whether the token still holds its lock. False is final, whereas True may be outdated at once."""
-        return run(self._core().holds(token))
+        return run_inline(self._core().holds(token))
 
     # Keys
 
     def get(self, key: Data) -> KeyValue | None:
-        return run(self._core().get(key))
+        return run_inline(self._core().get(key))
 
     def get_prefix(self, prefix: Data) -> Listing:
-        return decode_listing(run(self._core().cluster.call("kv/range", key_range(prefix, True))))
+        return decode_listing(run_inline(self._core().cluster.call("kv/range", key_range(prefix, True))))
 
-    def put(self, key: Data, value: Data, *, fence: Fence = None) -> int:
-        """Writes a key, and returns its new mod revision. Raises Fenced if a token in `fence` is stale."""
-        return run(self._core().put(key, value, fence_text(fence)))
+    def scan(self, prefix: Data) -> Scan:
+        """Iterates over the keys with the prefix as they were at its first step. Unlike get_prefix(), it reads them in pages."""
+        return Scan(self._core().cluster, prefix)
+
+    def put(self, key: Data, value: Data, *, ttl: float | None = None, fence: Fence = None) -> int:
+        """Writes a key, and returns its new mod revision. Raises Fenced if a token in `fence` is stale.
+
+        Args:
+            ttl: The seconds after which the key is deleted, rounded up to a whole number. Nothing renews it.
+        """
+        return run_inline(self._core().put(key, value, ttl, fence_text(fence)))
+
+    def increment(self, key: Data, by: int = 1, *, fence: Fence = None) -> int:
+        """Atomically adds to the decimal 64-bit integer in a key, and returns the sum. A missing key counts as 0.
+
+        A restore lowers the value, so it is not a unique id. Another value or an overflow fails with FAILED_PRECONDITION.
+        """
+        return run_inline(self._core().increment(key, by, fence_text(fence)))
 
     def delete(self, key: Data, *, fence: Fence = None) -> bool:
         """Deletes a key, and returns whether it existed."""
-        return run(self._core().delete(key, fence_text(fence)))
+        return run_inline(self._core().delete(key, fence_text(fence)))
+
+    def delete_prefix(self, prefix: Data, *, fence: Fence = None) -> int:
+        """Atomically deletes the keys with the prefix, and returns their number. The prefix must not be empty."""
+        return run_inline(self._core().delete_prefix(prefix, fence_text(fence)))
 
     def compare_and_swap(self, key: Data, mod_revision: int, value: Data, *, fence: Fence = None) -> bool:
         """Writes a key only if it has this mod revision, and returns whether it did. Zero means that the key must not exist."""
-        return run(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
+        return run_inline(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
 
     def watch(self, key: Data, *, prefix: bool = False, from_revision: int = 0) -> Watch:
         """Starts to watch a key or a prefix. By default, the watch reports the changes after this call."""
@@ -242,7 +276,7 @@ class Client:
 
     def outcome(self, transaction_id: str) -> Outcome:
         """Returns the outcome of a transaction that begin() started. The store keeps outcomes for a day."""
-        return outcome_of(run(self._core().cluster.call("dtx/get", {"id": transaction_id})))
+        return outcome_of(run_inline(self._core().cluster.call("dtx/get", {"id": transaction_id})))
 
     def _core(self) -> Core:
         """A forked child gets connections and sessions of its own."""

@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 from ._errors import Code, OutcomeUnknown, QuorateError, Unavailable, client_closed, error_for
 from ._http import AttemptFailed, Connection, Endpoint
-from ._loop import Backoff, in_thread, spawn
+from ._inline import move_to_loop, resume, start_inline
+from ._loop import Backoff, in_thread, is_on_loop, spawn
 from ._pool import ConnectionPool
 from ._values import Json
 
@@ -86,20 +87,27 @@ class Cluster:
         return await self.send(Request(path, body, effect, deadline))
 
     async def send(self, request: Request) -> Json:
-        """Repeats the request until it succeeds, its deadline passes, or another attempt would be useless or unsafe."""
+        """Repeats the request until it succeeds, its deadline passes, or another attempt would be useless or unsafe. It may begin inline."""
         def interrupt() -> None:
             if not limit.expired() and not request.survives_close:
                 limit.reschedule(0)
         self.check_process()
         if self.is_closed and not request.survives_close:
             raise client_closed()
-        seconds = self.timeout if request.deadline is None else request.deadline - time.monotonic()
-        if seconds <= 0:
+        now = time.monotonic()
+        deadline = now + self.timeout if request.deadline is None else request.deadline
+        if deadline <= now:
             raise Unavailable(Code.DEADLINE_EXCEEDED, "timed out")
+
+        attempts = self._retry(request)
         try:
-            async with asyncio.timeout(seconds) as limit:
+            if not is_on_loop() and (response := await start_inline(attempts, deadline)) is not None:
+                return response
+            async with asyncio.timeout(deadline - time.monotonic()) as limit:
                 self.on_close.add(interrupt)
-                return await self._retry(request)
+                if self.is_closed:  # The request was inline meanwhile.
+                    interrupt()
+                return await resume(attempts)
         except TimeoutError:
             reason = self.pool.last_failure or request.last_failure or "no member answered"
             if request.connection:
@@ -127,6 +135,10 @@ class Cluster:
                 return await self._attempt(request, tokens)
             except AttemptFailed as caught:
                 failure = caught
+            await move_to_loop()
+            if failure.code == Code.UNAVAILABLE and request.connection:
+                self.pool.fail_over(request.connection.generation)
+
             request.was_repeated = bool(request.last_failure)
             request.connection, request.last_failure = None, failure.message
             request.uncertain = request.uncertain or failure.uncertain
@@ -155,7 +167,7 @@ class Cluster:
                 return response
         except BaseException as error:
             if isinstance(error, AttemptFailed) and error.code == Code.UNAVAILABLE:
-                self.pool.fail_over(connection.generation)
+                connection.close()
             self.pool.put_back(connection)  # It is closed unless the response was read to its end.
             raise
         self.pool.put_back(connection)
@@ -193,12 +205,15 @@ class Cluster:
 
     async def _auth_token(self, space: str) -> str:
         """The result is empty if no login is needed."""
-        while space in self._credentials and space not in self._tokens:
+        while (token := self._tokens.get(space)) is None and space in self._credentials:
+            if not is_on_loop():
+                await move_to_loop()
+                continue
             if space not in self._logins or self._logins[space].done():
                 self._logins[space] = spawn(self._log_in(space, LOGIN_SECONDS))
             with contextlib.suppress(Unavailable):  # The request has its own deadline.
                 await asyncio.shield(self._logins[space])
-        return self._tokens.get(space, "")
+        return token or ""
 
     async def _log_in(self, space: str, timeout: float) -> None:
         credentials, token = self._credentials[space], ""

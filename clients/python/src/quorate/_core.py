@@ -3,12 +3,13 @@ import asyncio
 import atexit
 import contextlib
 import math
+import operator
 import time
 import weakref
 from collections.abc import Callable
 
 from ._cluster import Cluster, Effect, Request
-from ._errors import QuorateError, client_closed, is_permanent
+from ._errors import OutcomeUnknown, QuorateError, Unavailable, client_closed, is_permanent
 from ._loop import Backoff, run, spawn, warn
 from ._tickets import Tickets
 from ._values import Data, Json, KeyValue, Leader, Token, decode_item, encode, has_revision, key_range, revision_of, to_bytes, write_operation
@@ -68,8 +69,30 @@ class Core:
         items = (await self.cluster.call("kv/range", key_range(key, False))).get("kvs")
         return decode_item(items[0]) if items else None
 
-    async def put(self, key: Data, value: Data, fence: str) -> int:
-        return revision_of(await self._write("kv/put", {"key": encode(key), "value": encode(value)}, fence))
+    async def put(self, key: Data, value: Data, ttl: float | None, fence: str) -> int:
+        body = {"key": encode(key), "value": encode(value)}
+        if ttl is None:
+            return revision_of(await self._write("kv/put", body, fence))
+        if not 0 < ttl < math.inf:
+            raise ValueError("the TTL of a key is a positive number of seconds")
+
+        deadline = time.monotonic() + self.cluster.timeout
+        lease = (await self.cluster.call("lease/grant", {"TTL": math.ceil(ttl)}, deadline=deadline))["ID"]
+        try:
+            return revision_of(await self._write("kv/put", {**body, "lease": lease}, fence, deadline))
+        except QuorateError as error:
+            if not isinstance(error, OutcomeUnknown | Unavailable):  # Otherwise each refused put would leave a lease for its whole TTL.
+                with contextlib.suppress(QuorateError):
+                    await self.cluster.call("lease/revoke", {"ID": lease}, deadline=deadline)
+            raise
+
+    async def increment(self, key: Data, by: int, fence: str) -> int:
+        return int((await self._write("kv/increment", {"key": encode(key), "by": str(operator.index(by))}, fence)).get("value", 0))
+
+    async def delete_prefix(self, prefix: Data, fence: str) -> int:
+        if not to_bytes(prefix):
+            raise ValueError("an empty prefix would delete all keys")
+        return int((await self._write("kv/deleterange", key_range(prefix, True), fence)).get("deleted", 0))
 
     async def delete(self, key: Data, fence: str) -> bool:
         return "deleted" in await self._write("kv/deleterange", key_range(key, False), fence)
@@ -78,8 +101,8 @@ class Core:
         body = {"compare": [has_revision(key, mod_revision)], "success": [write_operation(key, to_bytes(value))]}
         return bool((await self._write("kv/txn", body, fence)).get("succeeded"))
 
-    async def _write(self, path: str, body: Json, fence: str) -> Json:
-        return await self.cluster.send(Request(path, body, Effect.WRITE, headers={"quorate-fence": fence} if fence else {}))
+    async def _write(self, path: str, body: Json, fence: str, deadline: float | None = None) -> Json:
+        return await self.cluster.send(Request(path, body, Effect.WRITE, deadline, headers={"quorate-fence": fence} if fence else {}))
 
     async def leader(self, name: str, is_wanted: Callable[[Leader | None], bool] = lambda _: True, deadline: float | None = None) -> Leader | None:
         """Waits until the election has a wanted state."""

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from ._cluster import Cluster, Effect
 from ._errors import Code, QuorateError, TransactionAborted
-from ._loop import run
+from ._inline import run_inline
 from ._values import (Data, Json, KeyValue, Token, decode_item, fence_text, has_revision, key_range, new_transaction_id, to_bytes,
                       write_operation)
 
@@ -99,7 +99,7 @@ class Draft:
         try:
             if self._cancelled.is_set():
                 raise QuorateError(Code.CANCELLED, "the transaction was cancelled")
-            response = run(self._cluster.call("dtx/run", {"id": commit_id, "parts": parts}, effect, self._deadline))
+            response = run_inline(self._cluster.call("dtx/run", {"id": commit_id, "parts": parts}, effect, self._deadline))
             if not response.get("succeeded"):
                 raise _Conflict()
             if not commit_id and response["parts"][0].get("responses_lost"):

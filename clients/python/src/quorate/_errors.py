@@ -55,7 +55,7 @@ class Fenced(QuorateError):
 
 
 class Compacted(QuorateError):
-    """The history that a watch needs was compacted, or replaced by a restore. Read the keys again, and watch from the revision of that read."""
+    """The history that a watch or a scan needs was compacted, or replaced by a restore. Read the keys again."""
 
 
 class LockBusy(QuorateError):
@@ -72,6 +72,10 @@ class LockLost(QuorateError):
 
 class TransactionAborted(QuorateError):
     """A transaction changed nothing, because of a conflict, a stale token or a database's failure."""
+
+
+class TransactionConflict(TransactionAborted):
+    """A key that the transaction has read with get() was changed before the commit. Run the transaction again."""
 
 
 class PartialRollback(QuorateError):

@@ -1,5 +1,4 @@
 """Sends single requests over one connection. The standard library has no HTTP client for asyncio."""
-import asyncio
 import contextlib
 import json
 import math
@@ -11,7 +10,7 @@ from typing import Any
 
 from ._errors import FROM_PROXY, Code
 from ._loop import in_thread
-from ._receive_buffer import ReceiveBuffer
+from ._socket import Socket
 from ._threads import original
 from ._values import Json
 
@@ -43,28 +42,28 @@ class Endpoint:
         try:
             found = await in_thread(self._resolve, is_application=False)
             first = self.failures % len(found)
-            *others, last = (str(entry[4][0]) for entry in found[first:] + found[:first])
-            for address in others:
+            *others, last = ((entry[0], entry[4]) for entry in found[first:] + found[:first])
+            for family, address in others:
                 with contextlib.suppress(OSError):
-                    return await self._connect_to(address)
-            return await self._connect_to(last)
+                    return await self._connect_to(family, address)
+            return await self._connect_to(*last)
         except (OSError, RuntimeError) as error:  # RuntimeError means that no thread could be started.
             raise AttemptFailed(Code.UNAVAILABLE, f"{self.address}: {error}", False) from error
 
     def _resolve(self) -> list[Any]:
         return list(original("socket", "getaddrinfo")(self.host, self.port, type=socket.SOCK_STREAM))
 
-    async def _connect_to(self, address: str) -> "Connection":
-        _, received = await asyncio.get_running_loop().create_connection(ReceiveBuffer, address, self.port, ssl=self.tls,
-                                                                         server_hostname=self.host if self.tls else None)
-        return Connection(self, received)
+    async def _connect_to(self, family: int, address: Any) -> "Connection":
+        opened = Socket(family)
+        await opened.connect(address, self.tls, self.host)
+        return Connection(self, opened)
 
 
 class Connection:
     """An HTTP/1.1 connection, which carries one request at a time."""
 
-    def __init__(self, endpoint: Endpoint, received: ReceiveBuffer) -> None:
-        self.endpoint, self._received, self._transport = endpoint, received, received.transport
+    def __init__(self, endpoint: Endpoint, opened: Socket) -> None:
+        self.endpoint, self._socket = endpoint, opened
         self.generation = -1  # See ConnectionPool.
         self.silence_seconds = math.inf
         self.tolerates_silence: Callable[[], bool] | None = None  # Decides whether to wait that long again.
@@ -80,14 +79,15 @@ class Connection:
         self._is_incomplete = False  # The body is known to have no line feed.
 
     def is_usable(self) -> bool:
+        """Returns whether the last response was read to its end, and allows another request."""
+        return self._is_reusable and not self._socket.is_closed
+
+    def is_still_usable(self) -> bool:
         """Returns false if the member has closed this idle connection. A write sent there would have an unknown outcome."""
-        return self._is_reusable and not self._transport.is_closing()
+        return self._is_reusable and self._socket.is_quiet()
 
     def close(self) -> None:
-        if not self._transport.is_closing():
-            with contextlib.suppress(OSError, AttributeError):  # A forked child's descriptor would keep the connection open.
-                self._transport.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
-            self._transport.abort()
+        self._socket.close()
 
     def send(self, method: str, target: str, body: Json | None, headers: Mapping[str, str]) -> None:
         data = b"" if body is None else json.dumps(body).encode()
@@ -96,9 +96,11 @@ class Connection:
         head = f"{method} {target} HTTP/1.1\r\nHost: {self.endpoint.authority}\r\nContent-Length: {len(data)}\r\n"
         head += "".join([f"{name}: {value}\r\n" for name, value in headers.items()]) + "\r\n"
 
-        self._status, self._is_reusable, self._has_ended = 0, False, False
+        self._is_reusable = False
+        self._status, self._has_ended, self._is_incomplete = 0, False, False
+        self._body.clear()  # KeyboardInterrupt may have left the last response there.
         self._upload_seconds = len(data) / SLOWEST_BYTES_PER_SECOND
-        self._transport.write(head.encode() + data)
+        self._socket.write(head.encode() + data)
 
     async def receive(self, whole: bool) -> Json:
         """Returns the next message of the JSON gateway. If `whole` is true, reads the response to its end."""
@@ -130,9 +132,8 @@ class Connection:
         try:
             while (data := take()) is None:
                 await self._wait_for_data()
-        except (OSError, EOFError, ValueError) as error:
-            text = "the connection was closed" if isinstance(error, EOFError) else error
-            raise AttemptFailed(Code.UNAVAILABLE, f"{self.endpoint.address}: {text}", True) from error
+        except (OSError, ValueError) as error:
+            raise AttemptFailed(Code.UNAVAILABLE, f"{self.endpoint.address}: {error}", True) from error
         return data
 
     def _failure(self, error: Json) -> AttemptFailed:
@@ -168,7 +169,7 @@ class Connection:
         return body
 
     def _parse_head(self) -> bool:
-        head = self._received.take_until(b"\r\n\r\n", HEAD_BYTES_MAX)
+        head = self._socket.take_until(b"\r\n\r\n", HEAD_BYTES_MAX)
         if head is None:
             return False
         status_line, *lines = head.decode("latin-1").lower().split("\r\n")
@@ -184,14 +185,14 @@ class Connection:
     def _parse_body(self) -> None:
         """Moves what has arrived of the body to `_body`, without the framing."""
         while not self._has_ended:
-            data = self._received.take(self._bytes_left)
+            data = self._socket.take(self._bytes_left)
             self._body += data
             self._bytes_left -= len(data)
             if self._bytes_left:
-                self._has_ended = self._bytes_left == math.inf and self._received.is_closed  # Such a body ends with its connection.
+                self._has_ended = self._bytes_left == math.inf and self._socket.is_closed  # Such a body ends with its connection.
                 return
             if self._is_chunked:
-                line = self._received.take_until(b"\r\n", HEAD_BYTES_MAX)
+                line = self._socket.take_until(b"\r\n", HEAD_BYTES_MAX)
                 if line is None:
                     return
                 self._parse_chunk_line(line)
@@ -208,6 +209,6 @@ class Connection:
             self._is_in_trailers = self._bytes_left == 0
 
     async def _wait_for_data(self) -> None:
-        while not await self._received.wait(self.silence_seconds + self._upload_seconds):
+        while not await self._socket.wait(self.silence_seconds + self._upload_seconds):
             if not (self.tolerates_silence and self.tolerates_silence()):
                 raise TimeoutError("the member did not answer")

@@ -1,5 +1,5 @@
 """Buffers what a transaction does with keys, so that a database's savepoint can take it back."""
-from ._values import Json
+from ._values import Json, KeyValue
 
 
 class KeyChanges:
@@ -9,6 +9,7 @@ class KeyChanges:
     """
 
     def __init__(self) -> None:
+        self.reads: dict[bytes, KeyValue | None] = {}  # No rollback drops them, because the program may still act on what it has read.
         self._next = 0
         self._writes: dict[int, tuple[bytes, bytes | None]] = {}
         self._compares: dict[int, Json] = {}

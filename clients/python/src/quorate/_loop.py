@@ -1,7 +1,7 @@
 """The event loop that does the I/O and keeps the time for all clients of a process.
 
 The loop has a thread of its own and never runs the application's code, so a busy application cannot delay a renewal. Unless they say
-otherwise, the library's internal classes are used only on this loop.
+otherwise, the library's internal classes are used only on this loop. _inline.py has the exception for single requests.
 """
 import asyncio
 import collections
@@ -37,11 +37,6 @@ class _Loop(asyncio.SelectorEventLoop):
     def __init__(self) -> None:
         super().__init__(_make_selector())
         self.application_hub = gevent_hub()
-        self.thread: int | None = None
-
-    def serve(self) -> None:
-        self.thread = threading.get_ident()
-        self.run_forever()
 
 
 _loops: dict[int, _Loop] = {}  # By process id. A forked child keeps its parent's loop, so that no finalizer runs.
@@ -54,10 +49,14 @@ def _current_loop() -> _Loop:
         if _loops.setdefault(process, loop) is not loop:
             loop.close()
         elif loop.application_hub is None:
-            threading.Thread(target=loop.serve, name="quorate", daemon=True).start()
+            threading.Thread(target=loop.run_forever, name="quorate", daemon=True).start()
         else:
-            start_real_thread(loop.serve)
+            start_real_thread(loop.run_forever)
     return _loops[process]
+
+
+def is_on_loop() -> bool:
+    return isinstance(asyncio._get_running_loop(), _Loop)
 
 
 def call_soon(function: Callable[[], object]) -> None:
@@ -68,7 +67,7 @@ def call_soon(function: Callable[[], object]) -> None:
 
 def _can_wait() -> bool:
     """The garbage collector may run the application's finalizers on the loop's thread, or after that thread has stopped."""
-    return not sys.is_finalizing() and threading.get_ident() != _current_loop().thread
+    return not sys.is_finalizing() and not is_on_loop()
 
 
 def clean_up(coroutine: Coroutine[Any, Any, None]) -> None:

@@ -52,7 +52,7 @@ class OncePer(LockRecipe):
             end = "interrupted"
             try:
                 has_succeeded = await self._run_job(ticket.token, start_ms / 1000)
-                if not self._stop.is_set():
+                if not self._runner.stop.is_set():
                     end = "succeeded" if has_succeeded else "failed"
             finally:
                 await self._record_end(ticket, f"{start_ms} {ticket.token.number}", end)

@@ -1,13 +1,15 @@
 """Finds and keeps connections that work. docs/dev/client-libraries.md has the rules."""
 import asyncio
 import collections
+import contextlib
 import itertools
 import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from ._errors import Code
 from ._http import AttemptFailed, Connection, Endpoint
-from ._loop import Backoff, spawn, warn
+from ._inline import move_to_loop
+from ._loop import Backoff, call_soon, is_on_loop, spawn, warn
 
 IDLE_CONNECTIONS_MAX = 32
 QUIET_ROUNDS = 7  # About three seconds of refusals, so that an election is not logged.
@@ -15,7 +17,11 @@ DIAL_SECONDS_MIN, DIAL_SECONDS_MAX = 1.0, 16.0
 
 
 class ConnectionPool:
-    """Each failover starts a new generation. Connections of an earlier one are not reused, and their failures cause no further failover."""
+    """Each failover starts a new generation. Connections of an earlier one are not reused, and their failures cause no further failover.
+
+    An inline request may call take() and put_back(), and any thread may call close_idle(). They share the idle list through its atomic
+    operations. If a connection becomes idle just as a request begins to wait, the dialer serves that request.
+    """
 
     def __init__(self, endpoints: Sequence[Endpoint], probe: Callable[[Connection], Awaitable[None]]) -> None:
         """`probe` makes a request that needs a majority."""
@@ -31,6 +37,10 @@ class ConnectionPool:
     async def take(self, is_long_poll: bool) -> Connection:
         if connection := self._take_idle():
             return connection
+        if not is_on_loop():
+            await move_to_loop()
+            return await self.take(is_long_poll)
+
         waiter: asyncio.Future[Connection] = asyncio.Future()
         self._waiting[is_long_poll].append(waiter)
         if self._dialer is None or self._dialer.done():
@@ -55,10 +65,14 @@ class ConnectionPool:
     def put_back(self, connection: Connection) -> None:
         if not connection.is_usable() or connection.generation != self._generation:
             connection.close()
-        elif waiter := self._next_waiter():
+        elif any(self._waiting) and not is_on_loop():
+            call_soon(lambda: self.put_back(connection))
+        elif is_on_loop() and (waiter := self._next_waiter()):
             waiter.set_result(connection)
-        elif self.keeps_idle and len(self._idle) < IDLE_CONNECTIONS_MAX:
+        elif len(self._idle) < IDLE_CONNECTIONS_MAX:
             self._idle.append(connection)
+            if not self.keeps_idle:  # This comes second, because another thread may be closing the pool.
+                self.close_idle()
         else:
             connection.close()
 
@@ -69,16 +83,22 @@ class ConnectionPool:
             self.close_idle()
 
     def close_idle(self) -> None:
-        while self._idle:
-            self._idle.pop().close()
+        with contextlib.suppress(IndexError):
+            while True:
+                self._idle.pop().close()
 
     def _endpoint(self, offset: int = 0) -> Endpoint:
         return self._endpoints[(self._generation + offset) % len(self._endpoints)]
 
     def _take_idle(self) -> Connection | None:
-        while self._idle and not self._idle[-1].is_usable():
-            self._idle.pop().close()
-        return self._idle.pop() if self._idle else None
+        while True:
+            try:
+                connection = self._idle.pop()
+            except IndexError:
+                return None
+            if connection.generation == self._generation and connection.is_still_usable():
+                return connection
+            connection.close()
 
     def _next_waiter(self) -> asyncio.Future[Connection] | None:
         for queue in self._waiting:

@@ -151,15 +151,18 @@ class Recipe:
             except QuorateError as error:
                 opts_out = self._may_end_on_refusal and self._core.ends_recipes_on_refusal
                 ends = is_permanent(error) and (not self._is_ready or opts_out)
-                if ends or str(error) != str(self.error):
-                    warn(f"the recipe for {self._name!r} {'has ended' if ends else 'will try again'}: {error}")
-                if time.monotonic() - started_at > STEADY_SECONDS:
-                    self._backoff = Backoff()
-
-                self.error = error
+                self._report_failure(error, ends)
                 if ends:
                     raise
+
+                if time.monotonic() - started_at > STEADY_SECONDS:
+                    self._backoff = Backoff()
                 await self._backoff.pause()
+
+    def _report_failure(self, error: QuorateError, ends: bool = False) -> None:
+        if ends or str(error) != str(self.error):
+            warn(f"the recipe for {self._name!r} {'has ended' if ends else 'will try again'}: {error}")
+        self.error = error
 
     async def _run_once(self) -> None:
         raise NotImplementedError
@@ -168,25 +171,52 @@ class Recipe:
 class Job:
     """Runs the application's function on a thread of its own."""
 
-    def __init__(self, function: Callable[[Turn], object]) -> None:
+    def __init__(self, function: Callable[..., object]) -> None:
         if asyncio.iscoroutinefunction(function):
             raise TypeError("a coroutine function needs quorate.aio.Client")
         self._function = function
 
-    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[bool]:
-        """The result says whether the function has returned without an exception."""
+    def start(self, recipe: Recipe, arguments: tuple[object, ...]) -> tuple[asyncio.Future[bool], Callable[[], None]]:
+        """Returns a future that says whether the function has returned without an exception, and a function that cancels the call."""
         def call() -> bool:
             running_recipe.set(recipe)
             try:
-                self._function(turn)
+                self._function(*arguments)
             except BaseException:
-                logger.exception("the function for %r failed", turn.token.lock)
+                logger.exception("the function for %r failed", recipe._name)
                 return False
             return True
-        return in_thread(call)
+        return in_thread(call), lambda: None  # A thread can only be asked to stop, through its event.
 
-    def cancel(self) -> None:
-        """A thread can only be asked to stop, through Turn.stop."""
+
+class Runner:
+    """Calls the application's function for one token, one call at a time, and tells it to stop."""
+
+    def __init__(self, recipe: Recipe, job: Job, must_stop: Callable[[], bool]) -> None:
+        self.stop = ClockEvent(must_stop)
+        self._recipe, self._job = recipe, job
+        self._cancel_call: Callable[[], None] = lambda: None
+
+    def tell_to_stop(self) -> None:
+        self.stop.set()
+        self._cancel_call()
+
+    async def call(self, *arguments: object) -> bool:
+        """Returns whether the function has succeeded. If this is cancelled, it stops the function and waits for it."""
+        if self.stop.is_set():
+            return False
+        done, self._cancel_call = self._job.start(self._recipe, arguments)
+        try:
+            return await asyncio.shield(done)
+        except asyncio.CancelledError:
+            self.tell_to_stop()
+            await asyncio.wait([done])
+            raise
+
+
+async def pause_after_function() -> None:
+    """A function that fails at once must not flood the cluster."""
+    await asyncio.sleep(random.uniform(0.5, 1))
 
 
 class LockRecipe(Recipe):
@@ -199,7 +229,7 @@ class LockRecipe(Recipe):
         super().__init__(core, options.name)
         self._options, self._job = options, job
         self._ticket: Ticket | None = None  # Set while the lock is held.
-        self._stop = threading.Event()
+        self._runner: Runner  # Each grant has a new one.
 
     def _is_working(self) -> bool:
         ticket = self._ticket
@@ -210,8 +240,7 @@ class LockRecipe(Recipe):
     async def _holding_lock(self) -> AsyncIterator[Ticket]:
         def on_change(state: LockState) -> None:
             if state in self._stops_at and self._ticket is ticket:
-                self._stop.set()
-                self._job.cancel()
+                self._stop_functions()
 
         # A waiter hears nothing, so an attempt without a wait first shows whether the cluster accepts it.
         ticket = Ticket(self._core.tickets, self._options, on_change)
@@ -221,27 +250,20 @@ class LockRecipe(Recipe):
             self._set_working()
             await ticket.acquire(math.inf)
 
-        self._ticket, self._stop = ticket, ClockEvent(lambda: ticket.state() in self._stops_at)
+        self._ticket, self._runner = ticket, Runner(self, self._job, lambda: ticket.state() in self._stops_at)
         try:
             yield ticket
         finally:
             self._ticket = None
-            self._stop.set()
+            self._runner.stop.set()
             ticket.abandon()
 
+    def _stop_functions(self) -> None:
+        self._runner.tell_to_stop()
+
     async def _run_job(self, token: Token, period_start: float = 0.0) -> bool:
-        """Returns whether the function has succeeded. If this is cancelled, it stops the function and waits for it."""
         self._set_working()
-        if self._stop.is_set():
-            return False
-        done = self._job.start(self, Turn(token, self._stop, period_start))
-        try:
-            return await asyncio.shield(done)
-        except asyncio.CancelledError:
-            self._stop.set()
-            self._job.cancel()
-            await asyncio.wait([done])
-            raise
+        return await self._runner.call(Turn(token, self._runner.stop, period_start))
 
 
 class Lead(LockRecipe):
@@ -251,4 +273,4 @@ class Lead(LockRecipe):
         async with self._holding_lock() as ticket:
             await self._run_job(ticket.token)
             ticket.check_not_lost()
-        await asyncio.sleep(random.uniform(0.5, 1))  # A function that fails at once must not flood the cluster.
+        await pause_after_function()

@@ -5,6 +5,7 @@ from collections.abc import Collection
 
 from ._cluster import Cluster
 from ._errors import Code, QuorateError
+from ._inline import move_to_loop
 from ._values import decode_listing, encode, key_range
 
 COMMON_PREFIX = "quorate/dtx/recover"
@@ -41,4 +42,5 @@ async def _has_recovery(cluster: Cluster, database: str) -> bool:
             return False
 
         await cluster.call("dtx/list", {"limit": 1})  # This creates the ledger, by which the members' recovery finds a space.
+        await move_to_loop()
         await asyncio.sleep(POLL_SECONDS)

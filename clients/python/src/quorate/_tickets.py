@@ -26,6 +26,7 @@ class LockOptions:
     shared: bool = False
     permits: int | None = None
     max_hold: float = math.inf
+    partitions: int | None = None
 
     def __post_init__(self) -> None:
         checked_ttl(self.ttl)
@@ -40,6 +41,8 @@ class LockOptions:
         body: Json = {"name": self.name, "owner": self.owner, "mode": "SHARED" if self.shared else "EXCLUSIVE"}
         if self.permits is not None:
             body |= {"mode": "SEMAPHORE", "places": self.permits}
+        if self.partitions is not None:
+            body |= {"mode": "PARTITIONED", "places": self.partitions}
         if wait != math.inf:
             body |= {"wait_ms": math.ceil(wait * 1000)} if wait > 0 else {"no_wait": True}
         return body
@@ -162,6 +165,10 @@ class Ticket:
 
     def remaining(self) -> float:
         return 0.0 if self._is_released or self._current_loss() else min(self._session.time_at(LOST_AFTER), self._hold_until) - boot_time()
+
+    def reference(self) -> Json:
+        """Returns the fields that name the ticket in a request."""
+        return {"name": self.token.lock, "session": self._session.lease, "ticket": self.id}
 
     def check_not_lost(self) -> None:
         if loss := self._current_loss():
@@ -291,7 +298,7 @@ class Ticket:
         self._tickets.remove_holder(self._session, self)
 
     def _release_body(self) -> Json:
-        return {"name": self.token.lock, "session": self._session.lease, "ticket": self.id, "call": 0 if self.id else self._call}
+        return {**self.reference(), "call": 0 if self.id else self._call}
 
     def _withdraw(self) -> asyncio.Future[QuorateError | None] | None:
         if self._attempt:

@@ -12,14 +12,15 @@ from types import TracebackType
 
 from ._cluster import Cluster, Effect
 from ._databases import Branch, BufferingDatabase, Database
-from ._errors import AlreadyCommitted, Code, OutcomeUnknown, PartialRollback, QuorateError, TransactionAborted
+from ._errors import AlreadyCommitted, Code, OutcomeUnknown, PartialRollback, QuorateError, TransactionAborted, TransactionConflict
+from ._inline import run_inline
 from ._key_changes import KeyChanges
-from ._loop import run
 from ._recovery import check_recovery
-from ._values import Data, Json, Token, has_revision, new_transaction_id, to_bytes, write_operation
+from ._values import Data, Json, Token, decode_item, has_revision, key_range, new_transaction_id, to_bytes, write_operation
 
 REASON_CHARACTERS_MAX = 200
 FLUSH_ROUNDS_MAX = 100
+COMPARES_FAILED = "a key has changed, or a token is stale"
 
 
 class Outcome(enum.Enum):
@@ -44,7 +45,7 @@ class Transaction:
         """For use by Client only."""
         if not 0 < limit <= 3600:
             raise ValueError("the limit of a transaction is at most an hour")
-        run(check_recovery(cluster, databases, recovers_itself))
+        run_inline(check_recovery(cluster, databases, recovers_itself))
 
         self.id = id or new_transaction_id()
         self.pending: list[str] = []
@@ -55,7 +56,7 @@ class Transaction:
         self._started: dict[str, Database] = {}
         self._ended = self._has_committed = False
         body = {"id": self.id, "databases": list(databases), "limit_ms": math.ceil(limit * 1000), "retry": bool(id)}
-        begun = run(cluster.call("dtx/begin", body))
+        begun = run_inline(cluster.call("dtx/begin", body))
         if outcome_of(begun) is Outcome.COMMITTED:
             raise AlreadyCommitted(Code.ALREADY_EXISTS, f"transaction {self.id} has committed before")
         self._reference = {"id": self.id, "attempt": begun.get("attempt", 0)}
@@ -76,6 +77,21 @@ class Transaction:
             self.rollback(type(error).__name__)
         elif not self._ended:
             self.commit()
+
+    def get(self, key: Data) -> bytes | None:
+        """Returns the key's value, or None. It sees the transaction's own writes, and otherwise repeats its first result.
+
+        If another client changes, creates or deletes the key before the commit, the commit raises TransactionConflict.
+        """
+        self._check_open()
+        key, writes = to_bytes(key), self._keys.writes()
+        if key in writes:
+            return writes[key]
+        if key not in self._keys.reads:
+            items = run_inline(self._cluster.call("kv/range", key_range(key, False))).get("kvs")
+            self._keys.reads[key] = decode_item(items[0]) if items else None
+        item = self._keys.reads[key]
+        return item.value if item else None
 
     def put(self, key: Data, value: Data) -> None:
         self._check_open()
@@ -113,6 +129,8 @@ class Transaction:
             outcome, reason = self._decide()
         finally:
             self._end_branches(outcome)
+        if outcome is Outcome.ABORTED and reason == COMPARES_FAILED and self._is_conflict():
+            raise TransactionConflict(Code.ABORTED, f"transaction {self.id} was aborted: a key that it has read has changed")
         if outcome is Outcome.ABORTED:
             raise TransactionAborted(Code.ABORTED, f"transaction {self.id} was aborted: {reason}")
         if outcome is Outcome.UNKNOWN:
@@ -149,19 +167,27 @@ class Transaction:
 
     def _decide(self) -> tuple[Outcome, str]:
         writes = [write_operation(key, value) for key, value in self._keys.writes().items()]
-        body = {**self._reference, "compare": self._keys.compares(), "success": writes}
+        unchanged = [has_revision(key, item.mod_revision if item else 0) for key, item in self._keys.reads.items()]
+        body = {**self._reference, "compare": self._keys.compares() + unchanged, "success": writes}
         deadline = max(self._decision_deadline, time.monotonic() + self._cluster.timeout)
         try:
-            decided = run(self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, deadline))
+            decided = run_inline(self._cluster.call("dtx/decide", body, Effect.DEDUPLICATED, deadline))
         except QuorateError as error:
             return self._abort(error.message), error.message
-        return outcome_of(decided), "a key has changed, or a token is stale" if decided.get("compares_failed") else "another client decided it"
+        return outcome_of(decided), COMPARES_FAILED if decided.get("compares_failed") else "another client decided it"
+
+    def _is_conflict(self) -> bool:
+        """The store does not say which compare has failed. If it is that of expect() or fence(), a retry would fail again."""
+        if self._keys.reads and self._keys.compares():
+            with contextlib.suppress(QuorateError):
+                return bool(run_inline(self._cluster.call("kv/txn", {"compare": self._keys.compares()})).get("succeeded"))
+        return bool(self._keys.reads)
 
     def _abort(self, reason: str) -> Outcome:
         """Returns the recorded outcome, which is a commit if an earlier request has decided so."""
         try:
             body = {**self._reference, "why": reason[:REASON_CHARACTERS_MAX]}
-            return outcome_of(run(self._cluster.call("dtx/abort", body)))
+            return outcome_of(run_inline(self._cluster.call("dtx/abort", body)))
         except QuorateError:
             return Outcome.UNKNOWN
 

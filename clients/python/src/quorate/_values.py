@@ -1,5 +1,5 @@
 """The values that the client returns, and their encoding in the JSON gateway."""
-import base64
+import binascii
 import dataclasses
 import secrets
 import time
@@ -57,7 +57,7 @@ def to_bytes(data: Data) -> bytes:
 
 
 def encode(data: Data) -> str:
-    return base64.b64encode(to_bytes(data)).decode()
+    return binascii.b2a_base64(to_bytes(data), newline=False).decode()
 
 
 def key_range(key: Data, prefix: bool) -> Json:
@@ -68,8 +68,14 @@ def key_range(key: Data, prefix: bool) -> Json:
     return {"key": encode(key or b"\0"), "range_end": encode(end)}
 
 
+def decode_event(event: Json) -> Event:
+    item = event["kv"]
+    value = None if event.get("type") == "DELETE" else binascii.a2b_base64(item.get("value", ""))
+    return Event(binascii.a2b_base64(item["key"]), value, int(item["mod_revision"]))
+
+
 def decode_item(item: Json) -> KeyValue:
-    return KeyValue(base64.b64decode(item["key"]), base64.b64decode(item.get("value", "")), int(item["mod_revision"]))
+    return KeyValue(binascii.a2b_base64(item["key"]), binascii.a2b_base64(item.get("value", "")), int(item["mod_revision"]))
 
 
 def revision_of(response: Json) -> int:

@@ -9,7 +9,7 @@ from ._cluster import Cluster, Request
 from ._errors import Code, Compacted, error_for
 from ._http import AttemptFailed, Connection
 from ._loop import Backoff, call_soon, run, spawn
-from ._values import Event, Json, decode_item, revision_of
+from ._values import Event, Json, decode_event, revision_of
 
 CODES_BY_NAME = {code.name.title().replace("_", ""): code for code in Code}
 
@@ -64,6 +64,12 @@ class WatchStream:
             self.disconnect()
             raise
 
+    async def check_history(self) -> None:
+        """Connects only to learn the history. Raises Compacted if it differs from that of an earlier call."""
+        self.next_revision = 0
+        await self.open()
+        self.disconnect()
+
     async def step(self) -> list[Event]:
         """Connects, reads one message, or notices a failure of the connection."""
         connection = self._connection
@@ -83,10 +89,7 @@ class WatchStream:
             if failure.code == Code.UNAVAILABLE:
                 self.cluster.pool.fail_over(connection.generation)
             return []
-        self._backoff, events = Backoff(), []
-        for event in message.get("events", ()):
-            item = decode_item(event["kv"])
-            events.append(Event(item.key, None if event.get("type") == "DELETE" else item.value, item.mod_revision))
+        self._backoff, events = Backoff(), [decode_event(event) for event in message.get("events", ())]
         # A message without events reports progress.
         self.next_revision = max(self.next_revision, (events[-1].revision if events else revision_of(message)) + 1)
         self._seen_revision = max(self._seen_revision, revision_of(message))

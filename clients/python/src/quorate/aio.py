@@ -20,18 +20,21 @@ from ._cache import Cache, Group
 from ._cluster import Credentials
 from ._draft import Draft, transact
 from ._errors import Code, Deadlock, LockBusy
+from ._inline import run_inline_async
 from ._lock import OnChange, end_block, pop_hold
 from ._loop import call_soon, clean_up, in_thread, logger, run_async
 from ._once_per import OncePer
 from ._recipes import Job, Lead, Recipe, Turn, running_recipe
 from ._registration import Registration
+from ._scan import AsyncScan
 from ._services import OnInstances, ServiceFollower, ServiceRegistration
 from ._session import LockState
+from ._share import PartitionToken, Share
 from ._tickets import LockOptions, Ticket, Tickets
 from ._values import Data, Event, Fence, KeyValue, Leader, Listing, Token, decode_listing, fence_text, key_range
 from ._watch import WatchStream
 
-__all__ = ["Client", "Lock", "Mutex"]
+__all__ = ["AsyncScan", "Client", "Lock", "Mutex"]
 T = TypeVar("T")
 R = TypeVar("R", bound=Recipe)
 
@@ -59,34 +62,32 @@ async def _running(recipe: R, timeout: float | None) -> AsyncIterator[R]:
 class _TaskJob(Job):
     """Runs the application's function as a task on the application's loop."""
 
-    def __init__(self, function: Callable[[Turn], Awaitable[object]]) -> None:
+    def __init__(self, function: Callable[..., Awaitable[object]]) -> None:
         self._coroutine_function = function
-        self._task: asyncio.Task[bool] | None = None
         self._schedule: Callable[[Callable[[], object]], None] = _on_this_loop(lambda action: action())
 
-    def start(self, recipe: Recipe, turn: Turn) -> asyncio.Future[bool]:
+    def start(self, recipe: Recipe, arguments: tuple[object, ...]) -> tuple[asyncio.Future[bool], Callable[[], None]]:
         async def call() -> bool:
             running_recipe.set(recipe)
             try:
-                await self._coroutine_function(turn)
+                await self._coroutine_function(*arguments)
             except Exception:
-                logger.exception("the function for %r failed", turn.token.lock)
+                logger.exception("the function for %r failed", recipe._name)
                 return False
             return True
 
         def create_task() -> None:
-            self._task = asyncio.create_task(call())
-            self._task.add_done_callback(lambda task: done.set_result(not task.cancelled() and not task.exception() and task.result()))
+            uncancelled.append(asyncio.create_task(call()))
+            uncancelled[0].add_done_callback(lambda task: done.set_result(not task.cancelled() and not task.exception() and task.result()))
+
+        def cancel_once() -> None:  # A second cancellation would interrupt the function's cleanup.
+            if uncancelled:
+                uncancelled.pop().cancel()
+
+        uncancelled: list[asyncio.Task[bool]] = []
         done: concurrent.futures.Future[bool] = concurrent.futures.Future()
         self._schedule(create_task)
-        return asyncio.wrap_future(done)
-
-    def cancel(self) -> None:
-        def cancel_once() -> None:  # A second cancellation would interrupt the function's cleanup.
-            task, self._task = self._task, None
-            if task:
-                task.cancel()
-        self._schedule(cancel_once)
+        return asyncio.wrap_future(done), lambda: self._schedule(cancel_once)
 
 
 class _Events:
@@ -269,6 +270,11 @@ class Client:
         """Like once_per(), for the time of a block. The recipe has a state."""
         return _running(OncePer(self._core(), LockOptions(name, ttl), _TaskJob(function), period, offset, repeat_interrupted), None)
 
+    def share(self, name: str, partitions: int, run: Callable[[int, PartitionToken], Awaitable[object]], *, ttl: int = 10,
+              owner: str = "") -> contextlib.AbstractAsyncContextManager[Share]:
+        """Works for the time of a block. Each partition runs as a task, which is cancelled when it must stop."""
+        return _running(Share(self._core(), LockOptions(name, ttl, owner, partitions=partitions), _TaskJob(run)), math.inf)
+
     def observe(self, name: str) -> AsyncIterator[Leader | None]:
         return _Leaders(self.blocking, name)
 
@@ -313,25 +319,34 @@ class Client:
         return await run_async(self._core().next_leader(name, after, math.inf))
 
     async def guard(self, lock: str, prefix: Data) -> None:
-        await run_async(self._core().guard(lock, prefix))
+        await run_inline_async(self._core().guard(lock, prefix))
 
     async def holds(self, token: Token) -> bool:
-        return await run_async(self._core().holds(token))
+        return await run_inline_async(self._core().holds(token))
 
     async def get(self, key: Data) -> KeyValue | None:
-        return await run_async(self._core().get(key))
+        return await run_inline_async(self._core().get(key))
 
     async def get_prefix(self, prefix: Data) -> Listing:
-        return decode_listing(await run_async(self._core().cluster.call("kv/range", key_range(prefix, True))))
+        return decode_listing(await run_inline_async(self._core().cluster.call("kv/range", key_range(prefix, True))))
 
-    async def put(self, key: Data, value: Data, *, fence: Fence = None) -> int:
-        return await run_async(self._core().put(key, value, fence_text(fence)))
+    def scan(self, prefix: Data) -> AsyncScan:
+        return AsyncScan(self._core().cluster, prefix)
+
+    async def put(self, key: Data, value: Data, *, ttl: float | None = None, fence: Fence = None) -> int:
+        return await run_inline_async(self._core().put(key, value, ttl, fence_text(fence)))
+
+    async def increment(self, key: Data, by: int = 1, *, fence: Fence = None) -> int:
+        return await run_inline_async(self._core().increment(key, by, fence_text(fence)))
 
     async def delete(self, key: Data, *, fence: Fence = None) -> bool:
-        return await run_async(self._core().delete(key, fence_text(fence)))
+        return await run_inline_async(self._core().delete(key, fence_text(fence)))
+
+    async def delete_prefix(self, prefix: Data, *, fence: Fence = None) -> int:
+        return await run_inline_async(self._core().delete_prefix(prefix, fence_text(fence)))
 
     async def compare_and_swap(self, key: Data, mod_revision: int, value: Data, *, fence: Fence = None) -> bool:
-        return await run_async(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
+        return await run_inline_async(self._core().compare_and_swap(key, mod_revision, value, fence_text(fence)))
 
     @contextlib.asynccontextmanager
     async def watch(self, key: Data, *, prefix: bool = False, from_revision: int = 0) -> AsyncIterator[AsyncIterator[Event]]:
