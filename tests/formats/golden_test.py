@@ -296,6 +296,18 @@ def consul_writes_with_acl_conditions_are_replayed():
         assert (instance["Service"]["Port"], instance["Checks"][0]["Output"]) == (2, "2"), instance
 
 
+def partitions_and_increments_of_an_earlier_build_are_opened_and_replayed():
+    """The keyspace has two workers. The log adds a third, which the second still owes a partition, and one more increment."""
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "partitions-1.tar.xz")], check=True)
+        member = cluster.members[0].start()
+        workers = wait_for("the lock", lambda: call(member, "locks/list", {"name": "p"}))["locks"][0]["holders"]
+        tokens = [{partition.get("number", 0): int(partition["token"]) for partition in worker["partitions"]} for worker in workers]
+        assert tokens == [{0: 4, 1: 5}, {3: 12, 4: 13, 5: 14}, {2: 18}], tokens
+        assert [worker.get("stop_from") for worker in workers] == [None, "14", None]
+        assert call(member, "kv/range", {"key": text("g/0/n")})["kvs"][0]["value"] == text("42")
+
+
 def both_versions_of_the_consul_snapshot_file_are_restored():
     plain = {"TCP": "192.0.2.1:1"}
     for name, definitions in (("consul-archive-1", [plain]),
@@ -391,7 +403,7 @@ if __name__ == "__main__":
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together,
          both_versions_of_the_consul_snapshot_file_are_restored, named_ports_of_a_consul_service_are_restored,
-         rows_in_the_dead_lists_of_an_earlier_build_stay_dead,
+         rows_in_the_dead_lists_of_an_earlier_build_stay_dead, partitions_and_increments_of_an_earlier_build_are_opened_and_replayed,
          a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),

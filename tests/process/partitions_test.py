@@ -67,16 +67,26 @@ def workers_and_increments_work_on_a_node_without_a_replica_of_their_space():
         assert first.follow(local) == ([2, 3], [])
 
 
+def a_cluster_that_is_being_upgraded_refuses_both_before_they_reach_the_log():
+    with SpacesCluster(2, flags=["--feature-level-max", "12"]) as cluster:
+        cluster.create("eu", "--copies", "1")
+        for member in cluster.members:
+            for space in ({}, {"quorate-space": "eu"}):
+                assert "not capable" in refusal(member.etcd, "kv/increment", space, key=b64("k"), by=1)
+                assert "not capable" in refusal(member.etcd, "locks/acquire", space, name="p", mode="PARTITIONED", places=2, ttl_ms=DAY_MS)
+                assert "not capable" in refusal(member.etcd, "locks/release-partitions", space, name="p", ticket=1, session=1)
+
+
 def a_token_admits_only_its_own_znodes_and_consul_keys():
     zookeeper, consul = (f"127.0.0.1:{port}" for port in free_ports(2))
     with Cluster(1, flags=["--listen-zookeeper", zookeeper, "--listen-consul", consul]) as cluster, Connection(consul) as api:
         at = cluster.members[0].etcd
-        quorate("znode", "create", "/jobs", "--endpoints", zookeeper)
+        quorate("znode", "create", "/jobs", "--servers", zookeeper)
         quorate("locks", "guard", "p", "/jobs", "--znode", "--endpoints", at)
         quorate("locks", "guard", "p", "jobs/", "--consul", "--endpoints", at)
         token = Worker(at, 2).tokens[1]
         for name, admitted in (("1", True), ("1/a", True), ("0", False), ("11", False)):
-            quorate("znode", "create", f"/jobs/{name}", "--fence", token, "--endpoints", zookeeper, status=0 if admitted else 1)
+            quorate("znode", "create", f"/jobs/{name}", "--fence", token, "--servers", zookeeper, status=0 if admitted else 1)
             assert api.call("PUT", f"kv/jobs/{name}/k?fence={token}", "v").code == (200 if admitted else 409), name
 
 
@@ -105,4 +115,5 @@ def after_a_restore_no_partition_starts_until_the_former_workers_have_timed_out(
 
 if __name__ == "__main__":
     run([workers_and_increments_work_on_a_node_without_a_replica_of_their_space, a_token_admits_only_its_own_znodes_and_consul_keys,
+         a_cluster_that_is_being_upgraded_refuses_both_before_they_reach_the_log,
          after_a_restore_no_partition_starts_until_the_former_workers_have_timed_out])
