@@ -14,6 +14,8 @@ foreach(suite connections recipes operators frameworks)
   quorate_process_test(conformance.${suite} ${suite}_test.py)
   quorate_labelled_test(conformance.${suite}.slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py --slow)
 endforeach()
+quorate_process_test(conformance.basics basics_test.py)
+quorate_process_test(conformance.share share_test.py)
 quorate_process_test(conformance.services services_test.py)
 quorate_labelled_test(conformance.services.slow matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/services_test.py --slow)
 # With MySQL and the current frameworks, which come from conda-forge.
@@ -21,8 +23,10 @@ quorate_labelled_test(conformance.current matrix raft ${Python3_EXECUTABLE} ${CM
 set_tests_properties(conformance.current PROPERTIES SKIP_RETURN_CODE 77)
 # These suites build the same drivers.
 set_tests_properties(conformance conformance.slow conformance.connections conformance.connections.slow conformance.recipes conformance.recipes.slow
-                     conformance.services conformance.services.slow
+                     conformance.basics conformance.share conformance.services conformance.services.slow
                      conformance.operators conformance.operators.slow conformance.frameworks conformance.frameworks.slow conformance.current
                      PROPERTIES RESOURCE_LOCK conformance_drivers)
 quorate_process_test(conformance.python python_test.py)
+quorate_labelled_test(conformance.go process raft ${CMAKE_COMMAND} -E chdir ${PROJECT_SOURCE_DIR}/clients/go
+                      env GOCACHE=${PROJECT_SOURCE_DIR}/build/go-cache go test -count=1 ./...)
 quorate_labelled_test(conformance.install matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install_test.py)

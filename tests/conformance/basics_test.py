@@ -146,15 +146,14 @@ def a_scan_halves_a_page_that_is_too_large(library):
     client = library.start(network.address)
     fill(library.cluster, prefix, 3)
 
-    # A real server refuses only answers above 64 MiB, so the proxy sends its error.
-    message = ("quorate: the answer has more than 64 MiB, which is what one may have here (a quarter of --memory): "
-               "ask with a limit, for keys only, or for a part of the range")
-    network.lose("request", "kv/range")
-    client.send("scan-begin", prefix)
-    network.wait()
-    network.respond(429, json.dumps({"error": message, "code": 8, "message": message}))
-    assert (client.answer(), client("scan-rest")) == (f"{prefix}0000 old", f"2 {prefix}0002 old")
-    assert int(re.findall(rb'"limit": ?"?(\d+)', b"".join(network.sent))[-1]) == PAGE_KEYS // 2
+    # A real server refuses only huge answers, so the proxy sends the beginnings of its errors.
+    for message in ("quorate: the answer has more than 64 MiB", "quorate: the answer needs at least 900 MiB of memory"):
+        network.lose("request", "kv/range")
+        client.send("scan-begin", prefix)
+        network.wait()
+        network.respond(429, json.dumps({"error": message, "code": 8, "message": message}))
+        assert (client.answer(), client("scan-rest")) == (f"{prefix}0000 old", f"2 {prefix}0002 old")
+        assert int(re.findall(rb'"limit": ?"?(\d+)', b"".join(network.sent))[-1]) == PAGE_KEYS // 2
 
 
 def a_scan_fails_if_the_history_changes_between_its_pages():

@@ -65,9 +65,11 @@ The kinds of errors are unknown (the write may have happened), unavailable, fenc
 partial (a rollback has left changes), conflict (only from tx-put: a key that the transaction got has changed) and other.
 """
 import functools
+import hashlib
 import os
 import pathlib
 import queue
+import shutil
 import subprocess
 import sys
 import threading
@@ -90,6 +92,17 @@ def go_variables():
     return {**os.environ, "GO111MODULE": "off", "GOPATH": f"{WORK}/gopath:/usr/share/gocode", "GOCACHE": str(ROOT / "build/go-cache")}
 
 
+def compile_java():
+    """Returns the folder with the classes. Compiling takes seconds, so the suites share the result until a source changes."""
+    sources = [HERE / "Driver.java", *sorted((ROOT / "clients/java/src").rglob("*.java"))]
+    classes, digest = WORK / "java", hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()
+    if not (classes / digest).exists():
+        shutil.rmtree(classes, ignore_errors=True)
+        subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-encoding", "UTF-8", "-cp", ":".join(JARS), "-d", classes, *sources], check=True)
+        (classes / digest).touch()
+    return classes
+
+
 @functools.cache
 def command_of(language, for_test=True):
     """Builds a driver, and returns its command line. A driver for tests detects data races in Go, and starts sooner in Java."""
@@ -107,9 +120,7 @@ def command_of(language, for_test=True):
         subprocess.run(["go", "vet", "."], cwd=HERE / "go", env=variables, check=True)
         subprocess.run(["go", "build", *(["-race"] if for_test else []), "-o", program, "."], cwd=HERE / "go", env=variables, check=True)
         return ["env", "GORACE=halt_on_error=1", program]
-    classes = WORK / "java"
-    subprocess.run(["javac", "-Xlint:all,-path", "-Werror", "-encoding", "UTF-8", "-cp", ":".join(JARS), "-d", classes, HERE / "Driver.java",
-                    *(ROOT / "clients/java/src").rglob("*.java")], check=True)
+    classes = compile_java()
     return ["java", *(["-XX:TieredStopAtLevel=1"] if for_test else []), "-cp", ":".join([str(classes), *JARS]), "Driver"]
 
 

@@ -92,7 +92,7 @@ class Share:
         try:
             self.library.cluster.call("kv/put", {"key": b64(key)}, headers=headers)
         except CommandFailed as error:
-            assert "FENCED" in str(error)
+            assert "quorate: fenced:" in str(error)
             return False
         return True
 
