@@ -17,18 +17,25 @@ import (
 // end. The partition moves only after f has returned, or after the session has ended. If f returns earlier, Share logs
 // its error, and calls it again after a pause, with the same token.
 //
-// Share blocks and ends like Lead. Before it returns, it waits for all calls of f.
+// Share blocks and ends like Lead. Before it returns, it waits for all calls of f. It then hands the partitions over,
+// and waits at most the client's timeout for the confirmation.
 func (c *Client) Share(ctx context.Context, name string, partitions int,
 	f func(ctx context.Context, partition int, token Token) error, options ...LockOption) error {
 	partitioned := func(o *lockOptions) { o.request["mode"], o.request["places"] = "PARTITIONED", partitions }
 	status := statusIn(options)
 	acquire := c.acquirerFor(name, append(options[:len(options):len(options)], partitioned), status)
-	return c.repeat(ctx, status, func(ctx context.Context) *Error {
+	err := c.repeat(ctx, status, func(ctx context.Context) *Error {
 		return hold(ctx, InDoubt, acquire, func(ctx context.Context, l *Lock) *Error {
 			w := &worker{client: c, lock: l, function: f, status: status}
 			return w.run(ctx)
 		})
 	})
+
+	// The caller may exit next, or share again with another number of partitions. Both need the ticket to be gone.
+	releasing, cancel := context.WithTimeout(c.closed, c.timeout)
+	defer cancel()
+	c.awaitReleases(releasing, func(l *Lock) bool { return l.name == name })
+	return err
 }
 
 // worker runs the partitions of one ticket.
