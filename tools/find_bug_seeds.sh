@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 cmake --preset bugs >build/configure.log
-ninja -C build/bugs quorate_sim_main >/dev/null
+ninja -C build/bugs quorate-sim >/dev/null
 sim=build/bugs/quorate-sim
 if [ "${1:-}" = --table ]; then
   exec $sim --find-bugs all --scenario all --seeds 1..200 --repeat "${2:-5}"
