@@ -4,16 +4,22 @@ import asyncio
 import concurrent.futures
 import contextlib
 import itertools
+import math
 import multiprocessing
 import pickle
+import queue
 import re
+import signal
 import subprocess
 import sys
 import threading
+import unittest.mock
 
+from faulty_proxy import FaultyProxy
 from harness.cluster import PATIENCE_SECONDS, ROOT, run, wait_for
 from harness.consul.servers import Quorate
-from harness.spaces import SpacesCluster
+from harness.secure_cluster import SecureCluster
+from harness.spaces import SpacesCluster, b64
 
 sys.path.insert(0, str(ROOT / "clients/python/src"))
 import quorate  # noqa: E402
@@ -78,10 +84,18 @@ def any_bytes_are_keys_and_misuse_is_refused():
         error = pickle.loads(pickle.dumps(raises(quorate.Fenced, lambda: client.put("key", "", fence=quorate.Token("door", 1)))))
         assert (error.code, error.may_have_happened) == (quorate.Code.FAILED_PRECONDITION, False)
         writes = (lambda fence: client.put("never", "", fence=fence), lambda fence: client.delete("b", fence=fence),
-                  lambda fence: client.compare_and_swap("never", 0, "", fence=fence))
+                  lambda fence: client.compare_and_swap("never", 0, "", fence=fence), lambda fence: client.increment("never", fence=fence),
+                  lambda fence: client.delete_prefix("b", fence=fence), lambda fence: client.put("never", "", ttl=3600, fence=fence))
         for write, fence in itertools.product(writes, (0, 7, False, "", b"", "12", [0], [""], [None], quorate.Token("door", 0))):
             raises((TypeError, quorate.QuorateError), lambda: write(fence))
+        for ttl in (0, -1, math.inf, math.nan):
+            raises(ValueError, lambda: client.put("never", "", ttl=ttl))
+        raises(TypeError, lambda: client.increment("never", 1.5))
+        raises(ValueError, lambda: client.delete_prefix(b""))
+        raises(TypeError, lambda: client.share("orders", partitions=1, run=asyncio.sleep))
         assert client.get("never") is None and client.get("b")
+        leases = [cluster.call("lease/timetolive", lease) for lease in cluster.call("lease/leases").get("leases", ())]
+        assert not [lease for lease in leases if lease.get("grantedTTL") == "3600"], "a refused put has left its lease"
         lock = client.lock("door", ttl=3600)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             waiter = pool.submit(client.lock, "door", ttl=3600)
@@ -89,6 +103,124 @@ def any_bytes_are_keys_and_misuse_is_refused():
             client.close()
         assert "closed" in str(waiter.exception()) and "waiters" not in cluster.call("locks/list")["locks"][0]
         assert lock.lost.wait(PATIENCE_SECONDS) and "closed" in str(raises(quorate.QuorateError, lambda: client.get("key")))
+
+
+def calls_on_an_open_connection_do_not_wait_for_the_librarys_loop():
+    @contextlib.contextmanager
+    def loop_is_blocked():
+        has_begun, may_end = threading.Event(), threading.Event()
+        quorate._loop.call_soon(lambda: (has_begun.set(), may_end.wait(2 * PATIENCE_SECONDS)))
+        has_begun.wait()
+        try:
+            with unittest.mock.patch.object(quorate._inline, "INLINE_SECONDS", PATIENCE_SECONDS):  # On a busy machine, any call may be slow.
+                yield
+        finally:
+            may_end.set()
+
+    def call():
+        client.blocking.put("k", "1")
+        return client.blocking.increment("k"), asyncio.run(client.increment("k")), client.blocking.get("k").value
+
+    with SecureCluster(1) as cluster:
+        client = quorate.aio.Client(profile=cluster.create_profile("all", "--prefix", "k"), timeout=PATIENCE_SECONDS)
+        with client.blocking, concurrent.futures.ThreadPoolExecutor(48) as pool:
+            client.blocking.get("k")
+            with loop_is_blocked():
+                assert pool.submit(call).result(PATIENCE_SECONDS) == (2, 3, b"3")
+
+            # More threads than idle connections, and messages that take many writes and reads.
+            def write_and_read(number):
+                value = bytes([number]) * (1_000_000 if number % 16 == 0 else number)
+                client.blocking.put(f"k/{number}", value)
+                return client.blocking.get(f"k/{number}").value == value
+            assert all(pool.map(write_and_read, range(200)))
+
+
+def a_call_that_waits_on_the_callers_thread_can_be_ended_in_each_way():
+    def interrupt(client):
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+
+    def blocking(client):
+        return client.blocking.increment("lost")
+
+    def in_task(client):
+        return asyncio.run(client.increment("lost"))
+
+    # Each case has the client's timeout, what happens once the reply is lost, and the caller's error.
+    cases = [(3600, interrupt, KeyboardInterrupt), (3600, lambda client: network.cut(), quorate.OutcomeUnknown),
+             (3600, lambda client: client.close(), quorate.OutcomeUnknown), (1, lambda client: None, quorate.OutcomeUnknown)]
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it.
+    with SpacesCluster(1) as cluster, contextlib.closing(FaultyProxy(cluster.endpoints)) as network, concurrent.futures.ThreadPoolExecutor() as pool:
+        for count, (call, (timeout, end, error)) in enumerate(itertools.product((blocking, in_task), cases), 1):
+            client = quorate.aio.Client(network.address, timeout=PATIENCE_SECONDS)
+            client.blocking.put("other", "value")
+            cluster_access = client.blocking._core().cluster
+            network.lose("reply", "lost")
+            ending = pool.submit(lambda: (network.wait(), wait_for("the write", lambda: cluster.get(None, "lost") == str(count)), end(client)))
+            with unittest.mock.patch.object(cluster_access, "timeout", timeout):
+                raises(error, lambda: call(client))
+            ending.result()
+            assert cluster_access.is_closed or client.blocking.get("other").value == b"value"
+            client.close()
+        assert cluster.get(None, "lost") == str(count), "a write was repeated"
+
+
+def the_basics_work_with_asyncio():
+    async def scenario(client):
+        assert sorted(await asyncio.gather(*(client.increment("count") for _ in range(50)))) == list(range(1, 51))
+        await client.put("brief", "", ttl=3599.5)
+        lease = cluster.call("kv/range", {"key": b64("brief")})["kvs"][0]["lease"]
+        assert cluster.call("lease/timetolive", {"ID": lease})["grantedTTL"] == "3600"
+
+        keys = [b"k/%d" % number for number in range(5)]
+        revision = max([await client.put(key, "") for key in keys])
+        scan = client.scan("k/")
+        found = [await anext(scan) for _ in range(2)]
+        assert await client.delete_prefix("k/") == len(keys)
+
+        next_page = asyncio.create_task(anext(scan))
+        await asyncio.sleep(0)
+        next_page.cancel()
+        await asyncio.wait([next_page])
+        assert [item.key for item in found + [item async for item in scan]] == keys and scan.revision == revision
+
+    with SpacesCluster(1) as cluster, unittest.mock.patch.object(quorate._scan, "PAGE_KEYS", 2):
+        asyncio.run(asyncio.wait_for(scenario(quorate.aio.Client(cluster.endpoints, timeout=PATIENCE_SECONDS)), PATIENCE_SECONDS))
+
+
+def threads_and_tasks_share_partitions():
+    def work(partition, token):
+        threads.put(token)
+        token.stop.wait()
+
+    async def scenario(client):
+        async def run_task(partition, token):
+            try:
+                await tasks.put((partition, await client.holds(token)))
+                await asyncio.Event().wait()
+            finally:
+                await tasks.put((token.stop.is_set(), await client.holds(token)))
+
+        tasks = asyncio.Queue()
+        async with client.share("orders", partitions=4, run=run_task, ttl=3600) as worker:
+            assert sorted([await tasks.get() for _ in range(4)]) == [(partition, True) for partition in range(4)]
+            assert "partitions" in str(raises(quorate.QuorateError, lambda: client.blocking.share("orders", partitions=5, run=work)))
+
+            with client.blocking.share("orders", partitions=4, run=work, ttl=3600) as other:
+                assert [await tasks.get() for _ in range(2)] == [(True, True)] * 2
+                tokens = [await asyncio.to_thread(threads.get, timeout=PATIENCE_SECONDS) for _ in range(2)]
+                assert sorted(worker.partitions() + other.partitions()) == [0, 1, 2, 3]
+            for token in tokens:
+                assert token.stop.is_set() and not await client.holds(token)
+                assert {token, pickle.loads(pickle.dumps(token))} == {quorate.Token("orders", token.number)}
+            assert [(await tasks.get())[1] for _ in range(2)] == [True] * 2
+        assert [tasks.get_nowait() for _ in range(4)] == [(True, True)] * 4
+        assert "holders" not in cluster.call("locks/list", {"name": "orders"})["locks"][0]
+
+    threads = queue.Queue()
+    with SpacesCluster(1) as cluster:
+        cluster.wait_for_locks()
+        asyncio.run(asyncio.wait_for(scenario(quorate.aio.Client(cluster.endpoints, timeout=PATIENCE_SECONDS)), PATIENCE_SECONDS))
 
 
 def no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold():
@@ -236,4 +368,6 @@ if __name__ == "__main__":
     run([asyncio_tasks_lock_watch_and_withdraw_when_cancelled, any_bytes_are_keys_and_misuse_is_refused,
          no_block_and_no_forked_child_runs_on_a_lock_that_it_does_not_hold, recipes_run_as_tasks_with_asyncio,
          a_block_may_end_on_another_thread_or_at_exit, services_work_with_asyncio_and_a_busy_listener_skips_to_the_newest_list,
+         calls_on_an_open_connection_do_not_wait_for_the_librarys_loop, a_call_that_waits_on_the_callers_thread_can_be_ended_in_each_way,
+         the_basics_work_with_asyncio, threads_and_tasks_share_partitions,
          a_forked_child_has_instances_of_its_own, the_libraries_and_the_chart_carry_the_version_of_the_project])

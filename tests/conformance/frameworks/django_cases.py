@@ -47,6 +47,21 @@ class Cases(unittest.TestCase):
             sale.expect("django/absent", 1)
         self.check(row, committed=False)
 
+    def test_a_get_that_a_nested_block_took_back_still_finds_a_conflict(self):
+        key = f"django/{next(rows)}"
+        for conflicts in (True, False):
+            with self.assertRaises(quorate.TransactionConflict) if conflicts else contextlib.nullcontext(), atomic(client, ALIASES) as sale:
+                row = self.write(sale)
+                with contextlib.suppress(KeyError), atomic(client, ALIASES) as inner:
+                    first = inner.get(key)
+                    inner.put(key, "inside")
+                    self.assertEqual(inner.get(key), b"inside")
+                    raise KeyError
+                if conflicts:
+                    client.put(key, "other")
+                self.assertEqual([first, sale.get(key)], [None if conflicts else b"other"] * 2)
+            self.check(row, committed=not conflicts)
+
     def test_a_deliberate_rollback_runs_no_hook(self):
         with atomic(client, ALIASES) as sale:
             row = self.write(sale)

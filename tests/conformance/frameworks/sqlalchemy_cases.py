@@ -55,6 +55,37 @@ class Cases(unittest.TestCase):
             sale.expect(self.key, 1)
         self.check(committed=False)
 
+    def test_a_get_sees_the_writes_that_remain(self):
+        with self.begin() as sale:
+            savepoint = self.orders.begin_nested()
+            sale.delete(self.key)
+            self.assertIsNone(sale.get(self.key))
+            savepoint.rollback()
+            self.assertEqual(sale.get(self.key), b"1")
+        self.check(committed=True)
+
+    def test_a_get_in_a_savepoint_that_was_rolled_back_still_finds_a_conflict(self):
+        with self.assertRaises(quorate.TransactionConflict), self.begin() as sale:
+            savepoint = self.orders.begin_nested()
+            self.assertIsNone(sale.get(self.key + "/read"))
+            savepoint.rollback()
+            client.put(self.key + "/read", "other")
+            self.assertIsNone(sale.get(self.key + "/read"))
+        self.check(committed=False)
+
+    def test_a_stale_token_is_not_a_conflict(self):
+        for is_stale in (False, True):
+            with self.assertRaises(quorate.TransactionAborted) as aborted, self.begin() as sale:
+                lock = client.lock(self.key, ttl=3600)
+                sale.fence(lock.token)
+                sale.get(self.key + "/read")
+                client.increment(self.key + "/read")
+                if is_stale:
+                    lock.release()
+            lock.release()
+            self.assertIs(type(aborted.exception), quorate.TransactionAborted if is_stale else quorate.TransactionConflict)
+            self.check(committed=False)
+
     def test_a_failed_flush_and_a_rollback_abort_everything(self):
         for session in self.sessions:
             with self.assertRaises(quorate.TransactionAborted), self.begin():

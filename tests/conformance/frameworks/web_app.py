@@ -24,12 +24,24 @@ def lead_once():
         has_run.wait()
 
 
+def share_once():
+    def work(partition, token):
+        client.increment(f"{token.lock}/{partition}", fence=token)
+        has_run[partition].set()
+        token.stop.wait()
+    has_run = [threading.Event() for _ in range(2)]
+    with client.share(f"{NAME}/{os.urandom(8).hex()}", partitions=len(has_run), run=work):
+        for event in has_run:
+            event.wait()
+
+
 def wsgi(environment, start_response):
     assert asyncio._get_running_loop() is None, "Django would refuse its queries"
     with mutex as lock:
         item = client.get(NAME)
         client.put(NAME, str(int(item.value) + 1 if item else 1), fence=lock.token)
     lead_once()
+    share_once()
     start_response("200 OK", [])
     return []
 

@@ -1,5 +1,6 @@
 """Sends single requests over one connection. The standard library has no HTTP client for asyncio."""
 import contextlib
+import functools
 import json
 import math
 import socket
@@ -26,6 +27,19 @@ class AttemptFailed(Exception):
     def __init__(self, code: Code, message: str, uncertain: bool, reason: str = "") -> None:
         super().__init__(message)
         self.code, self.message, self.uncertain, self.reason = code, message, uncertain, reason
+
+
+@functools.lru_cache(maxsize=64)  # Most responses repeat an earlier head.
+def _decode_head(head: bytes) -> tuple[int, Mapping[str, str], bool, bool, float]:
+    """Returns the status, the headers, whether the connection stays open, whether the body is chunked, and the bytes before any chunk."""
+    status_line, *lines = head.decode("latin-1").lower().split("\r\n")
+    headers = {name: value.strip() for name, _, value in [line.partition(":") for line in lines]}
+    version, status, *_ = status_line.split()
+
+    keeps_alive = version == "http/1.1" and "close" not in headers.get("connection", "")
+    is_chunked = headers.get("transfer-encoding") == "chunked"
+    length = 0 if is_chunked else int(headers["content-length"]) if "content-length" in headers else math.inf
+    return int(status), headers, keeps_alive, is_chunked, length
 
 
 class Endpoint:
@@ -72,7 +86,7 @@ class Connection:
 
         # The progress of the response.
         self._status = 0  # Zero until the head is read.
-        self._headers: dict[str, str] = {}  # Names and values are in lower case.
+        self._headers: Mapping[str, str] = {}  # Names and values are in lower case.
         self._is_chunked = self._is_in_trailers = self._keeps_alive = self._has_ended = False
         self._bytes_left: float = 0  # Of the body, or of the current chunk.
         self._body = bytearray()
@@ -106,7 +120,7 @@ class Connection:
         """Returns the next message of the JSON gateway. If `whole` is true, reads the response to its end."""
         line = await self._read(lambda: self._take_message(whole))
         try:
-            message = json.loads(line)
+            message = json.loads(line.decode())
             if self._status != 200 or "error" in message:
                 raise self._failure(message["error"] if isinstance(message["error"], dict) else message)
             result: Json = message.get("result", message)
@@ -172,14 +186,8 @@ class Connection:
         head = self._socket.take_until(b"\r\n\r\n", HEAD_BYTES_MAX)
         if head is None:
             return False
-        status_line, *lines = head.decode("latin-1").lower().split("\r\n")
-        headers = {name: value.strip() for name, _, value in [line.partition(":") for line in lines]}
-        version, status, *_ = status_line.split()
-
-        self._status, self._headers = int(status), headers
-        self._keeps_alive = version == "http/1.1" and "close" not in headers.get("connection", "")
-        self._is_chunked, self._is_in_trailers = headers.get("transfer-encoding") == "chunked", False
-        self._bytes_left = 0 if self._is_chunked else int(headers["content-length"]) if "content-length" in headers else math.inf
+        self._status, self._headers, self._keeps_alive, self._is_chunked, self._bytes_left = _decode_head(bytes(head))
+        self._is_in_trailers = False
         return True
 
     def _parse_body(self) -> None:

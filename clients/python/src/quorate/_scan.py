@@ -8,7 +8,7 @@ from ._values import Data, Json, KeyValue, decode_listing, encode, key_range
 from ._watch import WatchStream
 
 PAGE_KEYS = 1000
-TOO_LARGE = "the answer has more than"  # A rate limit has the same code.
+TOO_LARGE = "the answer"  # A rate limit has the same code.
 
 
 class Pages:
