@@ -5,9 +5,8 @@
 
 #include <utility>
 
-#include "base/utf8.h"
 #include "etcd/rpc.pb.h"
-#include "toolkit/output.h"
+#include "frontend/json/scanner.h"
 
 namespace quorate::cli {
 namespace {
@@ -117,26 +116,7 @@ std::string GoName(std::string_view name) {
 }
 
 std::string GoQuoted(std::string_view bytes) {
-  std::string out = "\"";
-  while (!bytes.empty()) {
-    const Utf8 character = DecodeUtf8(bytes);
-    const std::string_view text = bytes.substr(0, character.length);
-    bytes.remove_prefix(character.length);
-    if (text == "\"" || text == "\\") {
-      out.append("\\").append(text);
-    } else if (text == "\n") {
-      out += "\\n";
-    } else if (text == "\t") {
-      out += "\\t";
-    } else if (text == "\r") {
-      out += "\\r";
-    } else if (!character.valid || character.code < 0x20 || character.code == 0x7f) {
-      out += HexEscaped(text);
-    } else {
-      out += text;
-    }
-  }
-  return out + "\"";
+  return frontend::json::Quoted(bytes);
 }
 
 std::string EtcdFields(const Message& message) {

@@ -4,13 +4,13 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
+#include "base/text.h"
 #include "env/posix/file_bytes.h"
 
 namespace quorate::env {
 namespace {
 
 constexpr std::string_view kBlanks = " \t\r\v\f";
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 Status InvalidPem(std::string reason) {
   return Status::InvalidArgument(std::move(reason));
@@ -50,10 +50,9 @@ Result<std::string> ReadWholeFile(const std::string& path) {
 }
 
 Result<std::string> NormalizePem(std::string_view text) {
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  ASSIGN_OR_RETURN(const std::string normalized, NormalizeText(std::string(text), "it"));
+  text = normalized;
   if (text.empty()) return InvalidPem("it is empty");
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-    return InvalidPem("it is in UTF-16: save it as UTF-8");
   if (text.find("-----BEGIN ") == std::string_view::npos) {
     const bool binary = text.front() == '\x30';  // The tag of an ASN.1 SEQUENCE.
     return InvalidPem(binary

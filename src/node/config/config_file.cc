@@ -8,8 +8,7 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "base/text.h"
-#include "env/posix/file_bytes.h"
+#include "env/posix/text_file.h"
 #include "node/config/config.h"
 
 namespace quorate::server {
@@ -86,16 +85,10 @@ std::string MissingQuotesHint(const std::string& text, toml::source_index line) 
          "\"";
 }
 
-Result<std::string> ReadText(const std::string& path) {
-  Result<std::string> bytes = env::ReadFileBytes(path);
-  if (!bytes.ok()) return Status::InvalidArgument("cannot read " + path + ": " + bytes.status().message());
-  return NormalizeText(*std::move(bytes), path);
-}
-
 }  // namespace
 
 Result<std::map<std::string, std::string>> LoadConfigFile(const std::string& path) {
-  ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+  ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
   std::map<std::string, std::string> values;
   try {
     const toml::table file = toml::parse(text, path);

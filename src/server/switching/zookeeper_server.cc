@@ -8,6 +8,7 @@
 #include "backup/restore/zookeeper_replay.h"
 #include "backup/zookeeper/server_files.h"
 #include "base/hex.h"
+#include "env/posix/text_file.h"
 #include "node/config/zookeeper/java_properties.h"
 #include "node/config/zookeeper/old_data.h"
 #include "node/config/zookeeper/settings.h"
@@ -215,7 +216,7 @@ class ZooKeeperServer final : public OldServer {
   // the old voters would then prove nothing.
   Status CheckNoReconfigIsPending() const {
     const std::string file = config_.zoo_cfg + ".dynamic.next";
-    const Result<std::string> text = zookeeper::ReadPlainTextFile(file);
+    const Result<std::string> text = env::ReadTextFile(file);
     if (!text.ok()) return Status::Ok();
 
     zookeeper::Properties next;

@@ -9,9 +9,8 @@
 #include <utility>
 
 #include "base/prefix.h"
-#include "base/text.h"
-#include "env/posix/file_bytes.h"
 #include "env/posix/host_port.h"
+#include "env/posix/text_file.h"
 #include "sql/steps/sql_guard.h"
 #include "txn/sql/ledger.h"
 #include "txn/sql/names.h"
@@ -19,17 +18,11 @@
 namespace quorate::dtx {
 namespace {
 
-Result<std::string> ReadText(const std::string& path) {
-  Result<std::string> bytes = env::ReadFileBytes(path);
-  if (!bytes.ok()) return Status::InvalidArgument(path + ": " + bytes.status().message());
-  return NormalizeText(*std::move(bytes), path);
-}
-
 // Holds a parsed TOML file, and records the first error that is found in it.
 class TomlReader {
  public:
   static Result<TomlReader> Open(const std::string& path) {
-    ASSIGN_OR_RETURN(const std::string text, ReadText(path));
+    ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(path));
     try {
       return TomlReader(path, text, toml::parse(text, path));
     } catch (const toml::parse_error& error) {
@@ -328,7 +321,7 @@ void ExtractLedgerSpaceKeys(const std::string& default_space, Steps* steps) {
 }  // namespace
 
 Result<std::string> ReadSecret(const std::string& path) {
-  Result<std::string> text = ReadText(path);
+  Result<std::string> text = env::ReadTextFile(path);
   if (text.ok() && text->ends_with('\n')) text->pop_back();
   return text;
 }

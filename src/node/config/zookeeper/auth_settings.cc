@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "base/quantities.h"
-#include "base/text.h"
-#include "env/posix/pem_file.h"
 #include "net/http/header_fields.h"
 
 namespace quorate::server::zookeeper {
@@ -101,12 +99,6 @@ bool TakeEnabled(Properties& properties, std::string_view key) {
   bool enabled = false;
   properties.TakeBool(key, &enabled);
   return enabled;
-}
-
-Result<std::string> ReadPlainTextFile(const std::string& path) {
-  Result<std::string> bytes = env::ReadWholeFile(path);
-  if (!bytes.ok()) return Status::InvalidArgument(path + " " + bytes.status().message());
-  return NormalizeText(*std::move(bytes), path);
 }
 
 }  // namespace quorate::server::zookeeper

@@ -53,7 +53,5 @@ void ReadQuorumAuth(Properties& properties, AuthSettings* auth);  // Call it aft
 Result<std::vector<LoginModule>> ReadJaasSection(Properties& properties, const std::string& section);
 // Consumes a boolean key that defaults to false, and returns its value.
 bool TakeEnabled(Properties& properties, std::string_view key);
-// Reads a hand-written text file, and passes it through NormalizeText().
-Result<std::string> ReadPlainTextFile(const std::string& path);
 
 }  // namespace quorate::server::zookeeper

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "base/quantities.h"
+#include "base/utf8.h"
 
 namespace quorate::server::zookeeper {
 namespace {
@@ -23,13 +24,6 @@ std::string_view TakeLine(std::string_view* text) {
 
 bool HasContinuation(std::string_view line) {
   return (line.size() - (line.find_last_not_of('\\') + 1)) % 2 == 1;
-}
-
-void AppendUtf8(unsigned code, std::string* out) {
-  if (code < 0x80) return out->push_back(static_cast<char>(code));
-  if (code >= 0x800) out->push_back(static_cast<char>(0xe0 | code >> 12));
-  out->push_back(static_cast<char>((code >= 0x800 ? 0x80 : 0xc0) | (code >> 6 & 0x3f)));
-  out->push_back(static_cast<char>(0x80 | (code & 0x3f)));
 }
 
 // Consumes the escape sequence that follows a backslash. REQUIRES: `text` is not empty.

@@ -1,6 +1,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "env/posix/text_file.h"
 #include "node/config/zookeeper/auth_settings.h"
 #include "node/config/zookeeper/jaas.h"
 #include "node/config/zookeeper/jvm_flags.h"
@@ -74,7 +75,7 @@ Result<SaslMechanism> OpenMechanism(Properties& properties, SaslSettings setting
 Result<std::vector<LoginModule>> ReadJaasSection(Properties& properties, const std::string& section) {
   const std::string file = ParseJaasPath(properties.Take(kJaasKey).value_or(""));
   if (file.empty()) return std::vector<LoginModule>();
-  ASSIGN_OR_RETURN(const std::string text, ReadPlainTextFile(file));
+  ASSIGN_OR_RETURN(const std::string text, env::ReadTextFile(file));
   return ParseJaas(text, file, section, std::bind_front(FindSystemProperty, std::ref(properties)));
 }
 

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "env/posix/text_file.h"
 #include "net/http/header_fields.h"
 #include "node/config/zookeeper/auth_settings.h"
 
@@ -14,7 +15,7 @@ std::string TakeStorePassword(Properties& properties, const std::string& store) 
   std::string password = properties.Take(store + "password").value_or("");
   const std::string path = properties.Take(store + "passwordPath").value_or("");
   if (path.empty()) return password;
-  const Result<std::string> text = ReadPlainTextFile(path);
+  const Result<std::string> text = env::ReadTextFile(path);
   if (text.ok()) return text->substr(0, text->find('\n'));
   properties.Refuse(store + "passwordPath", text.status().message());
   return {};
