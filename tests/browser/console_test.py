@@ -8,6 +8,7 @@ The cases share one cluster and one browser. The space `shop` has its only repli
 import concurrent.futures
 import contextlib
 import json
+import re
 import subprocess
 import time
 import urllib.parse
@@ -367,6 +368,50 @@ def locks_show_queues_cycles_and_sessions_and_break_with_a_reason():
     cluster.call("dtx/abort", {"id": begun["id"]})
 
 
+def a_partitioned_lock_shows_the_owner_of_each_partition():
+    def join(number):
+        request = {"name": "<b>orders", "mode": "PARTITIONED", "places": 10_000, "session": lease, "owner": f"worker-{number}"}
+        cluster.call("locks/acquire", request, "shop")
+
+    def workers():
+        return cluster.call("locks/list", {"name": "<b>orders", "tickets": 1000}, "shop")["locks"][0]["holders"]
+
+    def release_stopped_partitions():
+        for worker in (one for one in workers() if "stop_from" in one):
+            tokens = [one["token"] for one in worker.get("partitions", []) if int(one["token"]) >= int(worker["stop_from"])]
+            cluster.call("locks/release-partitions", {"name": "<b>orders", "ticket": worker["ticket"], "session": lease, "tokens": tokens}, "shop")
+
+    def expand(text):
+        ranges = re.findall(r"(\d+)(?:-(\d+))?", re.sub(r"and [\d,]+ more", "", text))
+        return [number for first, last in ranges for number in range(int(first), int(last or first) + 1)]
+
+    lease = cluster.call("lease/grant", {"TTL": 3000}, "shop")["ID"]
+    for number in range(99):
+        join(number)
+    release_stopped_partitions()
+    join(99)  # It gets nothing, because the others do not release what they are asked to stop.
+    page.open("#/locks?space=shop")
+    page.activate("Workers: 100")
+    page.shows("Partitions: 10,000. Workers: 100. Smallest share: 0. Largest share: 102. Being stopped: 100.")
+    for worker, row in zip(workers(), page.rows("Workers"), strict=True):
+        tokens = {one.get("number", 0): int(one["token"]) for one in worker.get("partitions", [])}
+        stopping = [number for number in sorted(tokens) if tokens[number] >= int(worker.get("stop_from", 2**63))]
+        assert (row[0], expand(row[2]), expand(row[3])) == (worker["owner"], sorted(tokens), stopping), row
+    page.check_view("partitions")
+
+    owner, token = next((worker["owner"], one["token"]) for worker in workers() for one in worker.get("partitions", []) if "number" not in one)
+    page.fill(partition="0")
+    page.activate("Find its owner")
+    page.shows(f"Partition 0 has the token {token}.")
+    page.lists("Workers", [owner])
+    page.activate("Break")
+    page.fill(why="it hangs")
+    page.activate("Break the lock")
+    wait_for("the next owner", lambda: [row[0] for row in page.rows("Workers")] not in ([], [owner]))
+    cluster.call("lease/revoke", {"ID": lease}, "shop")
+    page.shows("This lock has no workers now.")
+
+
 def spaces_show_replicas_zones_quotas_and_moves():
     cluster.call("spaces/set-policy", {"node": "n2", "zone": "west"})
     cluster.create("billing", "--protocol", "paxos", "--quota", "1MiB", "--on", "n2")
@@ -485,7 +530,7 @@ if __name__ == "__main__":
          deleted_key_shows_who_deleted_it_and_its_last_value,
          an_edit_shows_its_diff_asks_about_broken_json_and_can_be_taken_back,
          consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
-         spaces_show_replicas_zones_quotas_and_moves,
+         a_partitioned_lock_shows_the_owner_of_each_partition, spaces_show_replicas_zones_quotas_and_moves,
          clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,
          consul_listing_continues_after_a_folder_at_the_end_of_a_page, a_key_far_down_the_list_opens_in_sight,
          a_search_says_that_nothing_matches_only_if_it_has_seen_all_names,

@@ -4,6 +4,7 @@ import {fromText, label} from "./bytes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {button, h, loadSection, note, styled, table} from "./dom.js";
 import {count, duration, hexId, time} from "./format.js";
+import {isPartitioned, partitionedCells, workersView} from "./partitions.js";
 
 /** @typedef {import("./route.js").Route} Route */
 
@@ -30,18 +31,22 @@ function openBreakDialog(space, ticket) {
   });
 }
 
-/** @param {string} space @param {any} lock */
-function lockRows(space, lock) {
+/** @param {string} space @param {any} ticket */
+const breakButton = (space, ticket) => button("Break", () => openBreakDialog(space, ticket));
+
+/** @param {Route} route @param {any} lock */
+function lockRows(route, lock) {
   const row = (/** @type {any} */ ticket, /** @type {string} */ state) => [
     state, ticket.places ? `one of ${ticket.places}` : (ticket.mode ?? "exclusive").toLowerCase(), ticket.owner, ticket.token,
     hexId(ticket.session), duration(ticket.age_ms, 1000), duration(ticket.ttl_left_ms, 1000),
-    ticket.token && button("Break", () => openBreakDialog(space, {...ticket, name: lock.name})),
+    ticket.token && breakButton(route.space, {...ticket, name: lock.name}),
   ];
   const rest = (/** @type {number} */ total, /** @type {string} */ verb) =>
     total > TICKETS_SHOWN ? [[`${count(total - TICKETS_SHOWN)} more ${verb}`]] : [];
   /** @type {{holders?: any[], waiters?: any[], guards?: string[]}} */
   const {holders = [], waiters = [], guards = []} = lock;
-  const rows = [...holders.map(ticket => row(ticket, "holds")), ...rest(lock.holder_count, "hold"),
+  const rows = isPartitioned(lock) ? [partitionedCells(route, lock)] : [
+    ...holders.map(ticket => row(ticket, "holds")), ...rest(lock.holder_count, "hold"),
     ...waiters.map((ticket, at) => row(ticket, `waits, no. ${at + 1}`)), ...rest(lock.waiter_count, "wait")];
   return (rows.length ? rows : [["free"]]).map((cells, at) =>
     [!at && styled("mono", lock.name), !at && styled("mono", guards.map(guardLabel).join("\n")), ...cells]);
@@ -51,7 +56,7 @@ function lockRows(space, lock) {
 function locks(route, {locks = [], more}) {
   const columns = ["lock", "guards", "state", "mode", "owner", "token", "session", "since", "TTL left", "action"];
   return [route.form("Search", {search: "Prefix of the name"}),
-    table("Locks", columns, locks.flatMap((/** @type {any} */ lock) => lockRows(route.space, lock))),
+    table("Locks", columns, locks.flatMap((/** @type {any} */ lock) => lockRows(route, lock))),
     route.pager(more ? fromText(locks.at(-1).name) : null)];
 }
 
@@ -132,6 +137,9 @@ async function databaseTransactions(space) {
 /** @param {Route} route @returns {Promise<Node[]>} */
 export function locksView(route) {
   const {space} = route;
+  if (route.get("workers")) {
+    return Promise.all([loadSection(`Workers of ${route.text("workers")}`, () => workersView(route, ticket => breakButton(space, ticket)))]);
+  }
   const list = gateway(space, "locks/list",
     {prefix: route.text("search"), after: route.text("after"), limit: LOCKS_SHOWN, tickets: TICKETS_SHOWN, incidents: true});
   return Promise.all([
