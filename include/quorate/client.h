@@ -12,7 +12,7 @@
 // there with kFailedPrecondition.
 //
 // Guarantees:
-// 1. The client resends a Put, Delete or Txn only if no member can have executed it. Otherwise it returns an error with
+// 1. The client resends a write only if no member can have executed it. Otherwise it returns an error with
 //    may_have_happened set.
 // 2. A request ends within its timeout, which includes the time to connect and to fail over to another member.
 // 3. After fork(), the child must create its own Client. In the child, requests on the parent's Client fail with
@@ -22,10 +22,13 @@
 #include <quorate/values.h>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <iterator>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -72,7 +75,7 @@ struct CallOptions {
   // timeout.
   std::chrono::nanoseconds timeout{0};
   std::stop_token stop = {};  // A stop request cancels the call with kCancelled.
-  // Put, Delete, Txn and RevokeLease are rejected unless each of these tokens still holds its lock.
+  // Writes to keys and RevokeLease are rejected unless each of these tokens still holds its lock.
   std::vector<FencingToken> fences = {};
 };
 
@@ -162,6 +165,57 @@ class QUORATE_API Watcher {
   std::shared_ptr<Impl> impl_;
 };
 
+class Client;
+
+// KeyScan reads the keys with a prefix in key order, one page at a time. All pages show the revision of the first one.
+// Use it from one thread at a time, and not from a callback. It must not outlive its Client. Movable.
+//
+//   for (const KeyValue& item : client.Scan("jobs/")) ...  // throws Failure
+class QUORATE_API KeyScan {
+ public:
+  // Returns the next item, or nullopt after the last one. kOutOfRange means that the revision has been compacted, or
+  // that the store was restored, so you must begin a new scan. After any other error, you may call Next again.
+  Reply<std::optional<KeyValue>> Next();
+  std::int64_t revision() const { return request_.revision; }  // Zero until the first page has been read.
+
+  class Iterator {
+   public:
+    using value_type = KeyValue;
+    using difference_type = std::ptrdiff_t;
+
+    explicit Iterator(KeyScan& scan) : scan_(&scan), item_(scan.Next().value()) {}
+    const KeyValue& operator*() const { return item_.value(); }
+    Iterator& operator++() {
+      item_ = scan_->Next().value();
+      return *this;
+    }
+    void operator++(int) { ++*this; }
+    bool operator==(std::default_sentinel_t) const { return !item_.has_value(); }
+
+   private:
+    KeyScan* scan_;
+    std::optional<KeyValue> item_;
+  };
+  Iterator begin() { return Iterator(*this); }
+  std::default_sentinel_t end() const { return {}; }
+
+ private:
+  friend class Client;
+  KeyScan(Client& client, Get request, CallOptions options)
+      : client_(&client), request_(std::move(request)), options_(std::move(options)) {}
+  std::optional<Error> ReadPage();
+  std::optional<Error> CheckHistory();
+
+  Client* client_;
+  Get request_;  // Reads the next page.
+  CallOptions options_;
+  std::vector<KeyValue> page_;
+  std::size_t position_ = 0;
+  bool more_ = true;
+  std::uint64_t cluster_id_ = 0;  // Zero until a member has reported it, like history_id_.
+  std::uint64_t history_id_ = 0;
+};
+
 template <class T>
 using Callback = std::function<void(Reply<T>)>;
 
@@ -194,10 +248,14 @@ class QUORATE_API Client {
   }
 
   // Sends a request and calls `then` exactly once, on the client's thread. If the client is unusable (invalid options,
-  // a forked child, or shutting down), `then` runs on the calling thread before Start returns.
+  // a forked child, or shutting down), or if the client itself refuses a PutWithTtl or a DeletePrefix, `then` runs on
+  // the calling thread before Start returns.
   void Start(const quorate::Get& request, Callback<Found> then, CallOptions options = {});
   void Start(const quorate::Put& request, Callback<Written> then, CallOptions options = {});
   void Start(const quorate::Delete& request, Callback<Deleted> then, CallOptions options = {});
+  void Start(quorate::PutWithTtl request, Callback<Written> then, CallOptions options = {});
+  void Start(const quorate::Increment& request, Callback<Incremented> then, CallOptions options = {});
+  void Start(const quorate::DeletePrefix& request, Callback<Deleted> then, CallOptions options = {});
   void Start(const Txn& request, Callback<Committed> then, CallOptions options = {});
   void Start(Compact request, Callback<Done> then, CallOptions options = {});
   void Start(GrantLease request, Callback<LeaseLife> then, CallOptions options = {});
@@ -217,7 +275,13 @@ class QUORATE_API Client {
     return Do(quorate::Put{std::move(key), std::move(value), lease});
   }
   Reply<Deleted> Delete(Keys keys) { return Do(quorate::Delete{std::move(keys)}); }
+  Reply<Incremented> Increment(std::string key, std::int64_t by = 1) {
+    return Do(quorate::Increment{std::move(key), by});
+  }
   Reply<Held> Lock(std::string name) { return Do(Acquire{std::move(name)}); }
+
+  // Returns the keys that start with `prefix`, which it reads on demand. The timeout applies to each request.
+  KeyScan Scan(std::string prefix, CallOptions options = {});
 
   // Starts a watch. Without a callback, read the changes with Watcher::Next; they are buffered without limit until you
   // do. With a callback, `on_changes` runs on the client's thread for each batch of changes. If the watch fails, the
@@ -228,6 +292,7 @@ class QUORATE_API Client {
   class Core;
 
  private:
+  friend class KeyScan;
   friend class Transaction;
   const Error* CannotWait() const;
   std::shared_ptr<Core> core_;

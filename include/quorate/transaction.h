@@ -118,13 +118,17 @@ struct Ended {
   // A message that explains why the transaction did not commit. It also names each database that could not roll back
   // all changes.
   std::string why = {};
-  bool conditions_failed = false;   // A condition on keys failed. You can reread the keys and retry.
-  std::vector<StepResult> results;  // One for each step on keys. Empty if the store's response was lost.
+  bool conditions_failed = false;  // A condition on keys failed. You can reread the keys and retry.
+  // One for each step given to Commit, and then one for each buffered write. Empty if the store's response was lost.
+  std::vector<StepResult> results;
   // Databases that did not confirm the commit or rollback. Recovery (`quorate dtx recover`) ends their branches.
   std::vector<std::string> pending;
   // The transaction aborted, but some of its changes may remain, so a retry could repeat them. Either the program ended
   // a database's transaction itself, or it wrote to a table without transactions. `why` names the database.
   bool partial_rollback = false;
+  // A key that Transaction::Get has read was changed meanwhile, so run the transaction again. Implies
+  // conditions_failed.
+  bool conflict = false;
 };
 
 class QUORATE_API Transaction {
@@ -139,9 +143,17 @@ class QUORATE_API Transaction {
   ~Transaction();
 
   const std::string& id() const;
+
+  // Reads one key. It sees this transaction's Put and Delete, and otherwise returns the same result when repeated. If
+  // the key that it has read is changed, created or deleted before the commit, Commit aborts with Ended::conflict.
+  Reply<Found> Get(const std::string& key);
+  // Put and Delete buffer a write until Commit. They have no effect once the transaction has ended.
+  void Put(const std::string& key, std::string value, std::int64_t lease = 0);
+  void Delete(const std::string& key);
+
   // Prepares every database. If all prepare and the conditions of `keys` hold, commits the databases together with the
-  // Then steps of `keys`. Otherwise aborts. `keys` must have no Else steps. Once the transaction has ended, Commit and
-  // RollBack return the same result again.
+  // Then steps of `keys` and the buffered writes. Otherwise aborts. `keys` must have no Else steps, and must not write
+  // a key that has a buffered write. Once the transaction has ended, Commit and RollBack return the same result again.
   Ended Commit(const Txn& keys = {});
   // Aborts the transaction. `why` is recorded as the reason, and returned in Ended::why.
   Ended RollBack(std::string why = "its program said so");

@@ -160,6 +160,28 @@ struct Put {
   bool keep_lease = false;  // Keep the key's current lease.
 };
 
+// Writes a key that is deleted after `ttl`. The key gets a lease of its own, which is never renewed.
+struct PutWithTtl {
+  using Result = Written;
+  std::string key;
+  std::string value;
+  std::chrono::milliseconds ttl;  // Must be positive. It is rounded up to whole seconds.
+};
+
+struct Incremented {
+  std::int64_t value = 0;  // The new value.
+  std::int64_t revision = 0;
+};
+
+// Atomically adds to the decimal 64-bit integer that a key holds. A missing key counts as zero. Fails with
+// kFailedPrecondition if the value is no such integer, or if the sum would overflow. A restore lowers the value, so it
+// is not a unique id. etcd does not have this request.
+struct Increment {
+  using Result = Incremented;
+  std::string key;
+  std::int64_t by = 1;  // May be negative.
+};
+
 struct Deleted {
   std::int64_t count = 0;
   std::int64_t revision = 0;
@@ -170,6 +192,12 @@ struct Delete {
   using Result = Deleted;
   Keys keys;
   bool previous = false;  // Also return the deleted keys and their values.
+};
+
+// Deletes all keys that start with `prefix`. Unlike a Delete of Keys::Prefix, it refuses an empty prefix.
+struct DeletePrefix {
+  using Result = Deleted;
+  std::string prefix;
 };
 
 struct Done {

@@ -1,7 +1,9 @@
-// Tests quorate/locks.h against a real three-node cluster. tests/process/lock_clients_test.py starts the nodes, and
-// passes their addresses and process ids in QUORATE_ENDPOINTS and MEMBER_PIDS.
+// Tests quorate/locks.h and the keys of a Transaction against a real three-node cluster.
+// tests/process/lock_clients_test.py starts the nodes, and passes their addresses and process ids in QUORATE_ENDPOINTS
+// and MEMBER_PIDS.
 #include <gtest/gtest.h>
 #include <quorate/locks.h>
+#include <quorate/transaction.h>
 
 #include <atomic>
 #include <csignal>
@@ -127,6 +129,29 @@ TEST_F(Locks, GuardedWriteSucceedsOnlyWithAValidToken) {
   EXPECT_FALSE(client.Do(write).value().succeeded);
   client.Do(UnguardKeys{odd, name}).value();
   EXPECT_TRUE(client.Put(name, "").ok());
+}
+
+TEST_F(Locks, TransactionTellsAConflictFromALostLock) {
+  const std::string key = name + "/key";
+  Grant grant = mutex.Lock().value();
+  for (const bool key_changes : {true, false}) {
+    client.Put(key, "old").value();
+    Transaction transaction = Transaction::Begin(client, {}).value();
+    EXPECT_EQ(transaction.Get(key).value().items.at(0).value, "old");
+    if (key_changes) {
+      client.Put(key, "new").value();
+    } else {
+      grant.Release().value();
+    }
+    EXPECT_EQ(transaction.Get(key).value().items.at(0).value, "old");
+    transaction.Delete(key);
+    EXPECT_TRUE(transaction.Get(key).value().items.empty());
+
+    const Ended ended = transaction.Commit(Txn().If(grant.StillHeld()));
+    EXPECT_EQ(ended.outcome, Outcome::kAborted);
+    EXPECT_EQ(ended.conflict, key_changes);
+    EXPECT_EQ(client.Get(key).value().count, 1);
+  }
 }
 
 TEST_F(Locks, BrokenLockIsReportedBeforeTheNextRenewal) {

@@ -93,6 +93,14 @@ class Driver {
       const Txn swap = Txn().If(ModRevision(a[1]) == std::stol(a[2])).Then(Put{a[1], a[3]});
       return Digit(client_.Do(swap, Fenced(a[4])).value().succeeded);
     }
+    if (command == "increment")
+      return to_string(client_.Do(Increment{a[1], std::stol(a[2])}, Fenced(a[3])).value().value);
+    if (command == "put-ttl")
+      return Empty(client_.Do(PutWithTtl{a[1], a[2], std::chrono::seconds(std::stol(a[3]))}, Fenced(a[4])));
+    if (command == "delete-prefix")
+      return to_string(client_.Do(DeletePrefix{a[1] == "-" ? "" : a[1]}, Fenced(a[2])).value().count);
+    if (command == "scan-begin") return BeginScan(a[1]);
+    if (command == "scan-rest") return ScanRest();
     if (command == "watch") return StartWatch(a[1], std::stol(a[2]));
     if (command == "next") return Next();
     if (command == "sign-in") return Empty(client_.Do(SignInTo{a[1], a[2], a[3]}));
@@ -100,6 +108,8 @@ class Driver {
     if (command == "claim") return Claim(a[1], a[2]);
     if (command == "connect") return Connect(a[1], std::stoi(a[2]));
     if (command == "sell") return Sell(a);
+    if (command == "tx-get") return BeginAndGet(a[1], a[2]);
+    if (command == "tx-put") return PutAndCommit(a[1], a[2]);
     if (command == "outcome")
       return Words{"committed", "aborted", "unknown"}.at(int(Transaction::OutcomeOf(client_, a[1]).value()));
     if (command == "bench") return Bench(a[1], std::stoi(a[2]), std::chrono::seconds(std::stol(a[3])));
@@ -163,6 +173,22 @@ class Driver {
     for (auto& read : reads) read = std::async(std::launch::async, [&] { return client_.Get(key); });
     for (auto& read : reads) read.get().value();
     return "";
+  }
+
+  std::string BeginScan(const std::string& prefix) {
+    const std::optional<KeyValue> first = scan_.emplace(client_.Scan(prefix)).Next().value();
+    return first ? first->key + " " + first->value : "";
+  }
+
+  std::string ScanRest() {
+    if (!scan_) throw std::logic_error("there is no scan");
+    long count = 0;
+    KeyValue last;
+    for (const KeyValue& item : *scan_) {
+      ++count;
+      last = item;
+    }
+    return count == 0 ? "0" : to_string(count) + " " + last.key + " " + last.value;
   }
 
   // The library starts a watch in the background, so this fixes the first revision, as the other libraries do.
@@ -236,6 +262,26 @@ class Driver {
     return sale.id();
   }
 
+  std::string BeginAndGet(const std::string& key, const std::string& row) {
+    transaction_.reset();
+    const TransactionOptions options{.limit = std::chrono::milliseconds(std::stol(Setting("TIMEOUT_MS")))};
+    PostgreSql& orders = transaction_orders_.emplace(orders_);
+    Transaction& begun = transaction_.emplace(Transaction::Begin(client_, {{"orders", orders}}, options).value());
+    PQclear(PQexec(orders_, ("UPDATE account SET amount = amount + 1 WHERE id = " + row).c_str()));
+    const Found found = begun.Get(key).value();
+    return found.items.empty() ? "-" : found.first()->value;
+  }
+
+  std::string PutAndCommit(const std::string& key, const std::string& value) {
+    if (!transaction_) throw std::logic_error("there is no transaction");
+    transaction_->Put(key, value);
+    const Found found = transaction_->Get(key).value();
+    const Ended ended = transaction_->Commit();
+    if (ended.conflict) throw Refusal("conflict " + ended.why);
+    if (!ended.committed()) throw Refusal((ended.outcome == Outcome::kAborted ? "aborted " : "unknown ") + ended.why);
+    return found.items.at(0).value;
+  }
+
   std::string Bench(const std::string& name, int count, std::chrono::seconds duration) {
     const auto end = std::chrono::steady_clock::now() + duration;
     std::atomic<long> acquisitions = 0;
@@ -252,10 +298,13 @@ class Driver {
 
   Client client_{Setting("ENDPOINTS"), Options()};
   std::map<std::string, Grant> grants_;
+  std::optional<KeyScan> scan_;
   std::optional<Watcher> watcher_;
   std::deque<Event> events_;
   PGconn* orders_ = nullptr;
   MYSQL* stock_ = nullptr;
+  std::optional<PostgreSql> transaction_orders_;
+  std::optional<Transaction> transaction_;
   std::deque<std::stop_callback<std::function<void()>>> loss_reports_;
   std::promise<void> exit_;  // Its destructor unblocks the stuck callbacks before the grants are released.
   std::shared_future<void> exiting_ = exit_.get_future().share();

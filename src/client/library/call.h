@@ -1,4 +1,4 @@
-// Sends one unary request to the cluster, and handles failover, retries and expired auth tokens. The functions may be
+// Sends one request to the cluster, and handles failover, retries and expired auth tokens. The functions may be
 // called from any thread. Callbacks run as described for Client::Core::Begin.
 #pragma once
 
@@ -24,6 +24,9 @@ struct Method {
   bool defer_wake = false;       // See Client::Core::Begin.
   bool deduplicated = false;     // A write that its id makes idempotent. may_have_happened covers all attempts.
   bool needs_leader = true;      // A member without a leader refuses the request, which then goes to the next member.
+  // The ResponseCallback runs for each message, and the call always ends with an error. The request is not repeated
+  // after the first message.
+  bool streams = false;
 };
 inline constexpr Method MethodOf(const Get& get) {
   return {.path = path::kRange, .idempotent = true, .needs_leader = !get.serializable};

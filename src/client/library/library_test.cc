@@ -268,6 +268,29 @@ TEST(ClientLibrary, AForkedChildDoesNotRepeatItsParentsTransactionIds) {
   EXPECT_NE(own, of_child);
 }
 
+TEST(ClientLibrary, ScanHalvesAPageThatIsTooLargeAndKeepsItsRevision) {
+  FakeMember member;
+  member.AlwaysRespond(client::path::kWatch, etcdserverpb::WatchResponse());
+  member.On(client::path::kRange, [](std::string_view message, net::ServerCall& call) {
+    const auto request = Parse<etcdserverpb::RangeRequest>(message);
+    if (request.limit() > 250)
+      return call.Finish(Status::ResourceExhausted("quorate: the answer has more than 64 MiB"));
+    const bool is_first = request.key() == "k/";
+    etcdserverpb::RangeResponse page;
+    page.mutable_header()->set_revision(is_first ? 7 : 9);
+    page.set_more(is_first);
+    page.add_kvs()->set_key("k/" + std::to_string(request.limit()) + "@" + std::to_string(request.revision()));
+    call.Send(page.SerializeAsString());
+    call.Finish(Status::Ok());
+  });
+  net::TestServer server(&member);
+  Client client(server.address(), {.timeout = kLongTimeout});
+
+  std::vector<std::string> keys;
+  for (const KeyValue& item : client.Scan("k/")) keys.push_back(item.key);
+  EXPECT_EQ(keys, (std::vector<std::string>{"k/250@0", "k/250@7"}));
+}
+
 TEST(ClientLibrary, RejectedAuthTokenTriggersReauthentication) {
   FakeMember member;
   int tokens_issued = 0;

@@ -1,6 +1,6 @@
 #include "client/library/lock_wire.h"
 
-#include "client/library/wire_fields.h"
+#include "client/wire_fields.h"
 
 namespace quorate::client {
 namespace {
@@ -14,12 +14,22 @@ bool ReadTicket(std::string_view bytes, TicketInfo* info) {
   });
 }
 
+bool ReadPartition(std::string_view bytes, GrantedPartition* partition) {
+  return ForEachField(bytes, [partition](const Field& field) {
+    if (field.number == 1) partition->number = static_cast<std::uint32_t>(field.value);
+    if (field.number == 2) partition->token = field.value;
+    return true;
+  });
+}
+
 }  // namespace
 
 std::string Encode(const AcquireTicketRequest& request) {
+  constexpr int kPartitionedMode = 3;
   const TakeLock& lock = request.lock;
+  const int mode = request.partitioned ? kPartitionedMode : static_cast<int>(lock.mode);
   MessageWriter out;
-  out.Bytes(1, lock.name).Number(2, static_cast<int>(lock.mode)).Number(3, lock.places).Bytes(4, lock.options.owner);
+  out.Bytes(1, lock.name).Number(2, mode).Number(3, lock.places).Bytes(4, lock.options.owner);
   out.Number(5, request.session).Number(7, request.call_number);
   if (lock.wait && lock.wait->count() <= 0) out.Number(8, true);
   if (lock.wait && lock.wait->count() > 0) out.Number(9, lock.wait->count());
@@ -34,6 +44,17 @@ std::string Encode(const TicketRef& ticket_ref) {
 
 std::string Encode(const AwaitEndRequest& request) {
   return MessageWriter().Bytes(1, request.name).Number(2, request.ticket).Take();
+}
+
+std::string Encode(const FollowPartitionsRequest& request) {
+  return MessageWriter().Bytes(1, request.name).Number(2, request.ticket).Number(3, request.after_token).Take();
+}
+
+std::string Encode(const ReleasePartitions& release) {
+  MessageWriter out;
+  out.Bytes(1, release.name).Number(2, release.worker.ticket).Number(3, release.worker.session);
+  for (const std::int64_t token : release.tokens) out.ExplicitNumber(4, token);
+  return out.Take();
 }
 
 std::string Encode(const HolderRequest& request) {
@@ -73,6 +94,14 @@ bool Decode(std::string_view bytes, FirstHolder* holder) {
 bool Decode(std::string_view bytes, TicketEnd* end) {
   return ForEachField(bytes, [end](const Field& field) {
     if (field.number == 2) end->reason = field.bytes;
+    return true;
+  });
+}
+
+bool Decode(std::string_view bytes, PartitionChanges* changes) {
+  return ForEachField(bytes, [changes](const Field& field) {
+    if (field.number == 2) return ReadPartition(field.bytes, &changes->granted.emplace_back());
+    if (field.number == 3) changes->stop_from = field.value;
     return true;
   });
 }

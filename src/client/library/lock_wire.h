@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "client/library/partitions.h"
+
 namespace quorate::client {
 
 struct TicketInfo {
@@ -25,6 +27,7 @@ struct AcquireTicketRequest {
   const TakeLock& lock;
   std::int64_t session;
   std::uint64_t call_number;
+  bool partitioned;  // Replaces the mode of `lock`.
 };
 struct TicketRef {  // The request of Renew and Release.
   using Result = Done;
@@ -38,6 +41,11 @@ struct AwaitEndRequest {
   std::string_view name;
   std::uint64_t ticket;
 };
+struct FollowPartitionsRequest {
+  std::string_view name;
+  std::uint64_t ticket;
+  std::int64_t after_token;
+};
 struct HolderRequest {
   using Result = FirstHolder;
   std::string_view name;
@@ -46,6 +54,8 @@ struct HolderRequest {
 std::string Encode(const AcquireTicketRequest& request);
 std::string Encode(const TicketRef& ticket_ref);
 std::string Encode(const AwaitEndRequest& request);
+std::string Encode(const FollowPartitionsRequest& request);
+std::string Encode(const ReleasePartitions& release);
 std::string Encode(const HolderRequest& request);
 std::string Encode(const CheckToken& check);
 std::string Encode(const GuardKeys& guard);
@@ -54,6 +64,7 @@ std::string Encode(const UnguardKeys& unguard);
 bool Decode(std::string_view bytes, TicketInfo* info);
 bool Decode(std::string_view bytes, FirstHolder* holder);
 bool Decode(std::string_view bytes, TicketEnd* end);
+bool Decode(std::string_view bytes, PartitionChanges* changes);
 bool Decode(std::string_view bytes, TokenChecked* checked);
 
 }  // namespace quorate::client

@@ -1,4 +1,4 @@
-// Implements quorate/locks.h, except for elections (election.cc) and barriers (barrier.cc).
+// Implements quorate/locks.h and partitions.h, except for elections (election.cc) and barriers (barrier.cc).
 #include <quorate/locks.h>
 #include <unistd.h>
 
@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/library/call.h"
+#include "client/library/partitions.h"
 #include "client/library/ticket.h"
 
 namespace quorate {
@@ -14,12 +15,16 @@ namespace {
 // Applies the caller's timeout and stop token to a lock request. They stop applying once the lock is granted.
 class TakeLockOperation final : public Client::Core::Operation {
  public:
-  TakeLockOperation(Client::Core& core, TakeLock request, Callback<Grant> then, CallOptions options)
-      : Operation(core, std::move(options)), request_(std::move(request)), then_(std::move(then)) {}
+  TakeLockOperation(Client::Core& core, TakeLock request, client::PartitionListener on_partitions, Callback<Grant> then,
+                    CallOptions options)
+      : Operation(core, std::move(options)),
+        request_(std::move(request)),
+        on_partitions_(std::move(on_partitions)),
+        then_(std::move(then)) {}
 
  private:
   void OnBegin() override {
-    const auto ticket = std::make_shared<Grant::Impl>(core(), std::move(request_),
+    const auto ticket = std::make_shared<Grant::Impl>(core(), std::move(request_), std::move(on_partitions_),
                                                       [self = shared_from_this(), this](Reply<Grant> grant) {
                                                         if (!grant.ok()) return End(grant.error());
                                                         Finish();
@@ -36,6 +41,7 @@ class TakeLockOperation final : public Client::Core::Operation {
   }
 
   TakeLock request_;
+  client::PartitionListener on_partitions_;
   Callback<Grant> then_;
   std::weak_ptr<Grant::Impl> ticket_;
 };
@@ -84,7 +90,14 @@ Reply<Done> Grant::Release() {
 
 void TakeLock::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
   if (call.timeout.count() == 0) call.timeout = kNoTimeout;
-  core.Begin(std::make_shared<TakeLockOperation>(core, *this, std::move(then), std::move(call)));
+  core.Begin(std::make_shared<TakeLockOperation>(core, *this, nullptr, std::move(then), std::move(call)));
+}
+void client::JoinWorkers::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
+  if (call.timeout.count() == 0) call.timeout = kNoTimeout;
+  core.Begin(std::make_shared<TakeLockOperation>(core, lock, on_changes, std::move(then), std::move(call)));
+}
+void client::ReleasePartitions::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
+  SendWithMethod(core, {path::kLocksReleasePartitions, true}, *this, std::move(then), std::move(call));
 }
 void CheckToken::Begin(Client::Core& core, Callback<Result> then, CallOptions call) const {
   client::SendWithMethod(core, {client::path::kLocksCheck, true}, *this, std::move(then), std::move(call));

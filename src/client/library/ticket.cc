@@ -19,12 +19,14 @@ constexpr auto kLockTtlMax = std::chrono::hours(24);
 // A lock that is released within this time never sends AwaitEnd.
 constexpr auto kAwaitEndDelay = std::chrono::milliseconds(10);
 constexpr int kRenewalTriesPerTtl = 10;
+constexpr auto kFollowRetryDelay = std::chrono::milliseconds(200);
 
 }  // namespace
 
-Grant::Impl::Impl(Client::Core& core, TakeLock request, Callback<Grant> then)
+Grant::Impl::Impl(Client::Core& core, TakeLock request, client::PartitionListener on_partitions, Callback<Grant> then)
     : Operation(core, {.timeout = kNoTimeout}),
       request_(std::move(request)),
+      on_partitions_(std::move(on_partitions)),
       then_(std::move(then)),
       token_{request_.name},
       timer_(core.context()) {}
@@ -72,14 +74,16 @@ void Grant::Impl::StartLongPoll() {
   long_poll_at_ = kNoTimeout;
   long_poll_connection_id_ = core().cluster().connection_id();
   const std::stop_token replaced = cancel_long_poll_.get_token();
+  const bool is_worker = on_partitions_ != nullptr;
   if (!granted()) {
-    return client::SendWithMethod(core(), {client::path::kLocksAcquire, true},
-                                  client::AcquireTicketRequest{request_, session_.lease, session_.call_number},
+    const client::AcquireTicketRequest acquire{request_, session_.lease, session_.call_number, is_worker};
+    return client::SendWithMethod(core(), {client::path::kLocksAcquire, true}, acquire,
                                   [self = shared_from_this(), this, replaced](const Reply<client::TicketInfo>& reply) {
                                     if (!replaced.stop_requested()) OnAcquireReply(reply);
                                   },
                                   {kNoTimeout, replaced});
   }
+  if (is_worker) return FollowPartitions(replaced);
   client::SendWithMethod(core(), {client::path::kLocksAwaitEnd, true}, client::AwaitEndRequest{request_.name, ticket_},
                          [self = shared_from_this(), this, replaced](const Reply<client::TicketEnd>& end) {
                            if (replaced.stop_requested()) return;
@@ -87,6 +91,27 @@ void Grant::Impl::StartLongPoll() {
                            long_poll_at_ = renew_at_;
                          },
                          {kNoTimeout, replaced});
+}
+
+void Grant::Impl::FollowPartitions(const std::stop_token& replaced) {
+  const auto on_message = [self = shared_from_this(), this, replaced](std::string_view bytes) {
+    client::PartitionChanges changes;
+    if (!client::Decode(bytes, &changes)) return false;
+    if (replaced.stop_requested()) return true;
+
+    if (!changes.granted.empty()) newest_partition_token_ = changes.granted.back().token;
+    changes.worker = {ticket_, session_.lease};
+    on_partitions_(std::move(changes));
+    return true;
+  };
+  const auto on_error = [self = shared_from_this(), this, replaced](const Error& error) {
+    if (replaced.stop_requested()) return;
+    if (error.code == ErrorCode::kNotFound) return End(error);
+    long_poll_at_ = client::BootTime() + kFollowRetryDelay;
+  };
+  client::BeginCall(core(), {.path = client::path::kLocksFollowPartitions, .idempotent = true, .streams = true},
+                    client::Encode(client::FollowPartitionsRequest{request_.name, ticket_, newest_partition_token_}),
+                    {kNoTimeout, replaced}, on_message, on_error);
 }
 
 void Grant::Impl::OnAcquireReply(const Reply<client::TicketInfo>& reply) {

@@ -27,7 +27,8 @@ namespace quorate {
 
 class Grant::Impl final : public Client::Core::Operation {
  public:
-  Impl(Client::Core& core, TakeLock request, Callback<Grant> then);
+  // With `on_partitions`, the ticket is a worker of a partitioned lock.
+  Impl(Client::Core& core, TakeLock request, client::PartitionListener on_partitions, Callback<Grant> then);
 
   const FencingToken& token() const { return token_; }
   State state() const;
@@ -42,6 +43,7 @@ class Grant::Impl final : public Client::Core::Operation {
   void ReturnSession();
   void StartWithSession(const client::LockSession& session);
   void StartLongPoll();  // Waits for the grant or, once granted, for the end of the ticket.
+  void FollowPartitions(const std::stop_token& replaced);  // The long poll of a worker.
   void OnAcquireReply(const Reply<client::TicketInfo>& reply);
   void Tick();  // Runs the work that is due, and rearms the timer.
   bool EndIfExpired();
@@ -53,6 +55,8 @@ class Grant::Impl final : public Client::Core::Operation {
   client::TicketRef ticket_ref() const { return {request_.name, ticket_, session_.lease, session_.call_number}; }
 
   const TakeLock request_;
+  const client::PartitionListener on_partitions_;
+  std::int64_t newest_partition_token_ = 0;
   Callback<Grant> then_;  // Empty once it has been called.
   client::LockSession session_;
   std::uint64_t ticket_ = 0;

@@ -2,6 +2,7 @@
 #include <quorate/transaction.h>
 
 #include <algorithm>
+#include <future>
 #include <map>
 #include <optional>
 #include <thread>
@@ -49,6 +50,10 @@ bool WritesLedger(const std::vector<Step>& steps) {
     if (keys.end.empty()) return keys.first.starts_with(prefix);
     return keys.first < PrefixEnd(prefix) && (keys.end == std::string(1, '\0') || keys.end > prefix);
   });
+}
+
+std::int64_t ModRevisionOrZero(const Found& found) {
+  return found.items.empty() ? 0 : found.items.front().mod_revision;
 }
 
 // Returns whether the store may have applied a request that failed with `code`. Such a decision is retried.
@@ -101,11 +106,21 @@ class Transaction::Impl {
   Impl& operator=(const Impl&) = delete;
 
   std::optional<Error> Begin(const std::vector<Participant>& databases);
+  Reply<Found> Read(const std::string& key);
+  void Write(const std::string& key, std::optional<KeyValue> item) { writes_.insert_or_assign(key, std::move(item)); }
+  const Ended& Commit(const Txn& keys);
   // Commits with `keys`. If `keys` is null, rolls back with `reason`.
   const Ended& End(const Txn* keys, std::string reason);
   const std::string& id() const { return options_.id; }
 
  private:
+  template <class Request>
+  Reply<typename Request::Result> SendAndWait(const Request& request) {
+    const auto promise = std::make_shared<std::promise<Reply<typename Request::Result>>>();
+    client::SendRequest(*core_, request, [promise](auto reply) { promise->set_value(std::move(reply)); });
+    return promise->get_future().get();
+  }
+  bool HasReadKeyChanged();
   std::optional<Error> Validate(const std::vector<Participant>& databases);
   std::optional<Error> BeginInLedger();
   std::optional<Error> StartBranches(const std::string& service);
@@ -136,6 +151,8 @@ class Transaction::Impl {
   std::uint64_t start_ms_;
   std::uint32_t attempt_ = 1;
   std::map<std::string, Database*> databases_;
+  std::map<std::string, Found> reads_;
+  std::map<std::string, std::optional<KeyValue>> writes_;  // nullopt stands for a deletion.
   std::optional<txn::TwoPhaseCommit> two_phase_;
   std::vector<txn::StepRequest> work_steps_;    // Completed when the application commits or rolls back.
   std::optional<txn::StepRequest> begin_step_;  // Completed when End needs the ledger entry.
@@ -231,7 +248,44 @@ std::optional<Error> Transaction::Impl::StartBranches(const std::string& service
   return error;
 }
 
+// ---- Reading keys
+
+Reply<Found> Transaction::Impl::Read(const std::string& key) {
+  if (ended_) return Error{ErrorCode::kFailedPrecondition, "the transaction has ended"};
+  if (const auto written = writes_.find(key); written != writes_.end()) {
+    const std::optional<KeyValue>& item = written->second;
+    return item ? Found{.items = {*item}, .count = 1} : Found();
+  }
+  if (const auto read = reads_.find(key); read != reads_.end()) return read->second;
+
+  if (core_->on_loop()) return Error{ErrorCode::kFailedPrecondition, "a callback cannot wait for the client"};
+  Reply<Found> found = SendAndWait(quorate::Get{key});
+  if (found.ok()) reads_.emplace(key, *found);
+  return found;
+}
+
+// A key that cannot be read counts as changed, because a needless retry is harmless.
+bool Transaction::Impl::HasReadKeyChanged() {
+  return std::ranges::any_of(reads_, [this](const auto& read) {
+    const Reply<Found> current = SendAndWait(quorate::Get{.keys = read.first, .keys_only = true});
+    return !current.ok() || ModRevisionOrZero(*current) != ModRevisionOrZero(read.second);
+  });
+}
+
 // ---- Ending a transaction
+
+const Ended& Transaction::Impl::Commit(const Txn& keys) {
+  if (ended_ || (reads_.empty() && writes_.empty())) return End(&keys, {});
+  Txn all = keys;
+  for (const auto& [key, found] : reads_) all.conditions.push_back(ModRevision(key) == ModRevisionOrZero(found));
+  for (const auto& [key, item] : writes_)
+    all.then_steps.push_back(item ? Step{quorate::Put{key, item->value, item->lease}} : Step{quorate::Delete{key}});
+  End(&all, {});
+
+  // The store does not say which condition has failed. A retry would not help with the caller's own conditions.
+  if (ended_->conditions_failed) ended_->conflict = keys.conditions.empty() || HasReadKeyChanged();
+  return *ended_;
+}
 
 const Ended& Transaction::Impl::End(const Txn* keys, std::string reason) {
   if (ended_) return *ended_;
@@ -252,9 +306,7 @@ const Ended& Transaction::Impl::End(const Txn* keys, std::string reason) {
 Ended Transaction::Impl::EndWithoutDatabases(const Txn* keys) {
   result_.outcome = Outcome::kAborted;
   if (keys == nullptr) return std::move(result_);
-  std::promise<Reply<Committed>> promise;
-  client::SendRequest(*core_, *keys, [&promise](Reply<Committed> reply) { promise.set_value(std::move(reply)); });
-  Reply<Committed> reply = promise.get_future().get();
+  Reply<Committed> reply = SendAndWait(*keys);
   if (!reply.ok()) {
     result_.why = reply.error().text;
     if (reply.error().may_have_happened) result_.outcome = Outcome::kUnknown;
@@ -402,8 +454,17 @@ Transaction::~Transaction() = default;
 const std::string& Transaction::id() const {
   return impl_->id();
 }
+Reply<Found> Transaction::Get(const std::string& key) {
+  return impl_->Read(key);
+}
+void Transaction::Put(const std::string& key, std::string value, std::int64_t lease) {
+  impl_->Write(key, KeyValue{.key = key, .value = std::move(value), .lease = lease});
+}
+void Transaction::Delete(const std::string& key) {
+  impl_->Write(key, std::nullopt);
+}
 Ended Transaction::Commit(const Txn& keys) {
-  return impl_->End(&keys, {});
+  return impl_->Commit(keys);
 }
 Ended Transaction::RollBack(std::string reason) {
   return impl_->End(nullptr, std::move(reason));

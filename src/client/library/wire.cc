@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "client/library/wire_fields.h"
+#include "client/wire_fields.h"
 
 namespace quorate::client {
 namespace {
@@ -113,6 +113,10 @@ std::string Encode(const Delete& erase) {
   return MessageWriter().Bytes(1, erase.keys.first).Bytes(2, erase.keys.end).Number(3, erase.previous).Take();
 }
 
+std::string Encode(const Increment& increment) {
+  return MessageWriter().Bytes(1, increment.key).Number(2, increment.by).Take();
+}
+
 std::string Encode(const Txn& txn) {
   MessageWriter out;
   for (const Condition& condition : txn.conditions) out.ExplicitBytes(1, EncodeCondition(condition));
@@ -160,10 +164,6 @@ std::string Encode(const Watch& watch) {
   return MessageWriter().ExplicitBytes(1, create.Take()).Take();
 }
 
-std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password) {
-  return MessageWriter().Bytes(1, user).Bytes(2, password).Take();
-}
-
 bool Decode(std::string_view bytes, Found* found) {
   return ForEachField(bytes, [found](const Field& field) {
     if (field.number == 1) return ReadHeader(field.bytes, &found->revision);
@@ -187,6 +187,14 @@ bool Decode(std::string_view bytes, Deleted* deleted) {
     if (field.number == 1) return ReadHeader(field.bytes, &deleted->revision);
     if (field.number == 2) deleted->count = field.value;
     if (field.number == 3) return ReadItem(field.bytes, &deleted->previous.emplace_back());
+    return true;
+  });
+}
+
+bool Decode(std::string_view bytes, Incremented* incremented) {
+  return ForEachField(bytes, [incremented](const Field& field) {
+    if (field.number == 1) return ReadHeader(field.bytes, &incremented->revision);
+    if (field.number == 2) incremented->value = field.value;
     return true;
   });
 }
@@ -232,13 +240,6 @@ bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster) {
              if (header_field.number == 1) *cluster = static_cast<std::uint64_t>(header_field.value);
              return true;
            });
-  });
-}
-
-bool DecodeToken(std::string_view bytes, std::string* token) {
-  return ForEachField(bytes, [token](const Field& field) {
-    if (field.number == 2) *token = field.bytes;
-    return true;
   });
 }
 

@@ -16,6 +16,7 @@ namespace quorate::client {
 std::string Encode(const Get& get);
 std::string Encode(const Put& put);
 std::string Encode(const Delete& erase);
+std::string Encode(const Increment& increment);
 std::string Encode(const Txn& txn);
 std::string Encode(const Compact& compact);
 std::string Encode(const GrantLease& grant);
@@ -25,7 +26,6 @@ std::string Encode(const LookUpLease& look_up);
 std::string Encode(const Watch& watch);  // Always requests progress notifications.
 // Encodes the conditions and Then steps as a quorate.v1.DecideRequest.
 std::string EncodeDecideRequest(const Txn& txn);
-std::string EncodeAuthenticateRequest(std::string_view user, std::string_view password);
 
 // A decoded WatchResponse.
 struct WatchMessage {
@@ -43,12 +43,12 @@ struct WatchMessage {
 bool Decode(std::string_view bytes, Found* found);
 bool Decode(std::string_view bytes, Written* written);
 bool Decode(std::string_view bytes, Deleted* deleted);
+bool Decode(std::string_view bytes, Incremented* incremented);
 bool Decode(std::string_view bytes, Committed* committed);
 bool Decode(std::string_view bytes, Done* done);
 bool Decode(std::string_view bytes, LeaseLife* lease);
 bool Decode(std::string_view bytes, WatchMessage* message);
 // Reads the cluster id from the header of any response.
 bool DecodeCluster(std::string_view bytes, std::uint64_t* cluster);
-bool DecodeToken(std::string_view bytes, std::string* token);
 
 }  // namespace quorate::client

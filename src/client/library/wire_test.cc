@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include "base/codec.h"
+#include "client/cluster_connection.h"
 #include "etcd/rpc.pb.h"
+#include "quorate/keys.pb.h"
 #include "quorate/transactions.pb.h"
 
 // Tests the library's hand-written codec against the code that protoc generates.
@@ -156,6 +158,18 @@ TEST(Wire, CreatedWatchResponseNamesItsClusterAndHistory) {
   ASSERT_TRUE(Decode(response.SerializeAsString(), &created));
   EXPECT_EQ(created.cluster, 7u);
   EXPECT_EQ(created.history, UINT64_MAX);
+}
+
+TEST(Wire, IncrementCarriesNegativeNumbers) {
+  EXPECT_EQ(ParseToDebugString<v1::IncrementRequest>(Encode(Increment{"k", -3})), "key: \"k\" by: -3");
+
+  v1::IncrementResponse response;
+  response.mutable_header()->set_revision(7);
+  response.set_value(INT64_MIN);
+  Incremented incremented;
+  ASSERT_TRUE(Decode(response.SerializeAsString(), &incremented));
+  EXPECT_EQ(incremented.value, INT64_MIN);
+  EXPECT_EQ(incremented.revision, 7);
 }
 
 TEST(Wire, TruncatedOrTooDeeplyNestedMessageIsRejected) {

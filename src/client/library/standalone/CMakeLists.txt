@@ -25,14 +25,15 @@ endif()
 
 file(GLOB sources CONFIGURE_DEPENDS ${root}/src/client/library/*.cc ${root}/src/env/posix/certificate_*.cc)
 list(FILTER sources EXCLUDE REGEX "_test\\.cc$")
-foreach(file base/bytes base/check base/codec base/quantities base/result client/endpoint env/posix/host_port env/posix/listed_keys
+foreach(file base/bytes base/check base/codec base/quantities base/result client/cluster_call client/cluster_connection client/endpoint
+             env/posix/host_port env/posix/listed_keys
              env/posix/pem_file env/posix/scoped_ca env/keys/self_signed env/posix/tls_context env/posix/tls_session net/http/grpc
              net/client/grpc_client net/client/h2_client_session net/http/h2_transport net/reactor net/readiness net/send_batch
              net/tcp_stream net/timer_wheel net/tls_stream)
   list(APPEND sources ${root}/src/${file}.cc)
 endforeach()
 # These files compile quickly, and their file-local names would clash in a unity build.
-foreach(file base/base64 env/posix/key_store net/byte_queue txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
+foreach(file base/base64 base/text env/posix/key_store net/byte_queue txn/sql/ledger txn/sql/names txn/sql/two_phase_commit)
   list(APPEND sources ${root}/src/${file}.cc)
   set_source_files_properties(${root}/src/${file}.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 endforeach()
