@@ -37,7 +37,7 @@ constexpr FlagsOfKind kFlagsByKind[] = {
      " --batch --bump-revision --conns --count --inflight --keys --leases --limit --nodes --page --rate --rev --rounds "
      "--spaces --accounts --rows --requests --operations --warmup-operations --compact-every "
      "--to-revision --until-revision --watches --writers --attempt --places --ticket --clients --locks --keep "
-     "--if-version --for-node REVISION "
+     "--partitions --if-version --for-node --by --min-create-rev --max-create-rev --min-mod-rev --max-mod-rev REVISION "
      "--copies --moves-at-once --etcd-port --zookeeper-port --consul-port --dns-port --days TOKEN "},
     {FlagKind::kText,
      " --cacert --cert --key --user --password --dest-cacert --dest-cert --dest-key --dest-user --dest-password "

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Tests `quorate locks`, --fence, the C++ library's locks and the examples in docs/guide/locks.md against real members."""
+import collections
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -19,6 +21,13 @@ IGNORES_SIGTERM = """trap 'touch term' TERM; (setsid sh -c 'trap "" TERM; echo $
 echo $QUORATE_FENCING_TOKEN >token; echo $PPID >supervisor; echo $$ >child; while :; do sleep 0.05; done"""
 CHILDREN_GONE = "! test -e /proc/$(cat child) && ! test -e /proc/$(cat grandchild)"
 UNTIL_GO = "until test -e go; do sleep 0.02; done"
+# The command of one partition. It holds the partition's file lock through a grandchild that has its own session and outlives SIGTERM,
+# so the file `overlap` appears if a process of an earlier owner is left.
+PARTITION_JOB = """exec 9>>held-$QUORATE_PARTITION; flock -n 9 || touch overlap
+(setsid sh -c 'trap "" TERM; echo $0 $QUORATE_PARTITION $QUORATE_FENCING_TOKEN $1 $2 >>started; exec sleep 600' $0 $$ $PPID &)
+exec sleep 600"""
+SIMPLE_JOB = "echo $0 $QUORATE_PARTITION $QUORATE_FENCING_TOKEN $$ $PPID >>started; exec sleep 600"
+Job = collections.namedtuple("Job", "worker partition token pid reaper")
 
 
 class Shell:
@@ -56,6 +65,22 @@ class Shell:
         self.read("child")
         self.read("grandchild")
         return holder
+
+    def worker(self, owner, words, script=PARTITION_JOB):
+        return self.start("quorate", "locks", "run", "a", "--owner", owner, *words.split(), "--", "sh", "-c", script, owner)
+
+    def jobs(self):
+        """Returns every start of PARTITION_JOB or SIMPLE_JOB so far."""
+        lines = self.read("started").splitlines()
+        assert not (self.folder / "overlap").exists(), "a partition ran twice at a time"
+        return [Job(worker, *map(int, numbers)) for worker, *numbers in map(str.split, lines)]
+
+    def await_shares(self, **counts):
+        """Waits until each worker was the last to start so many partitions, and returns those jobs by partition."""
+        def latest_jobs():
+            latest = {job.partition: job for job in self.jobs()}
+            return collections.Counter(job.worker for job in latest.values()) == counts and latest
+        return wait_for(f"the shares {counts}", latest_jobs)
 
 
 def wait_exit(process, status=0):
@@ -221,6 +246,112 @@ def no_child_process_survives_a_killed_holder_or_a_broken_lock():
             shell.sh(f"until {CHILDREN_GONE}; do sleep 0.02; done")  # A dead process stays in /proc until it is reaped.
 
 
+def only_the_necessary_partitions_move_and_each_has_its_own_token():
+    with cluster_shell() as shell:
+        ann = shell.worker("ann", "--partitions 4 --ttl 4")
+        before = shell.await_shares(ann=4)
+        bob = shell.worker("bob", "--partitions 4 --ttl 4")
+        after = shell.await_shares(ann=2, bob=2)
+        kept, moved = (next(job for job in after.values() if job.worker == owner) for owner in ("ann", "bob"))
+        assert len(shell.jobs()) == 6 and os.path.exists(f"/proc/{kept.pid}")
+
+        shell.sh("quorate locks guard a a/")
+        for partition, job, status in ((kept, kept, 0), (moved, moved, 0), (moved, kept, 1), (moved, before[moved.partition], 1)):
+            shell.sh(f"quorate put a/{partition.partition}/k v --fence {job.token}", status)
+        assert "4 partitions" in wait_exit(shell.worker("eve", "--partitions 5"), 1)
+
+        ann.terminate()
+        wait_exit(ann, 128 + signal.SIGTERM)
+        shell.await_shares(bob=4)
+        assert len(shell.jobs()) == 8
+        bob.send_signal(signal.SIGINT)
+        wait_exit(bob, -signal.SIGINT)
+        assert shell.lock("a")["holder_count"] == 0
+
+        for words in ("0", "16385", "2 --shared", "2 --places 2", "2 --try", "2 --wait 1s", "2 --once-per 1h"):
+            shell.sh(f"quorate locks run a --partitions {words} -- true", 2)
+
+
+def partitions_move_only_after_the_processes_of_a_failed_worker_are_gone():
+    def fail(fault, status):
+        with cluster_shell() as shell:
+            shell.worker("bob", "--partitions 4 --ttl 4")
+            shell.await_shares(bob=4)
+            ann = shell.worker("ann", "--partitions 4 --ttl 4")
+            shell.await_shares(ann=2, bob=2)
+            shell.sh(fault.format(ann.pid))
+            shell.await_shares(bob=4)
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(ann.pid, signal.SIGCONT)
+            wait_exit(ann, status)  # Returns once all processes have closed the output pipe.
+
+    faults = {"kill -9 {}": -9, "kill -9 -- -{}": -9, "kill -STOP {}": 76, "kill -STOP -- -{}": 76, "kill -9 $(pgrep -P {})": 76}
+    with concurrent.futures.ThreadPoolExecutor(len(faults)) as pool:
+        list(pool.map(fail, faults, faults.values()))
+
+
+def a_command_that_ends_is_started_again_with_its_token_and_disturbs_no_other():
+    with cluster_shell() as shell:
+        ann = shell.worker("ann", "--partitions 3 --ttl 4")
+        first = shell.await_shares(ann=3)
+        os.kill(first[0].pid, signal.SIGKILL)
+        os.kill(first[1].reaper, signal.SIGKILL)
+        wait_for("two new starts", lambda: len(shell.jobs()) == 5)
+        second = shell.await_shares(ann=3)
+        assert [job.token for job in second.values()] == [job.token for job in first.values()]
+        assert second[2] == first[2] and os.path.exists(f"/proc/{first[2].pid}")
+        assert {os.getpgid(job.pid) for job in second.values()} == {ann.pid}, "job control reaches all commands"
+
+        shell.sh("quorate locks break a --why hangs")
+        assert re.search("partition 0 of a failed with status 137.*a is lost", wait_exit(ann, 76), re.DOTALL)
+
+
+def a_worker_forwards_signals_and_ends_although_its_commands_ignore_them():
+    script = "for name in USR1 TERM; do trap \"echo $name >>got-$QUORATE_PARTITION\" $name; done; echo 1 >ready-$QUORATE_PARTITION; " + UNTIL_GO
+    with cluster_shell() as shell:
+        ann = shell.worker("ann", "--partitions 2 --ttl 4", script)
+        for partition in range(2):
+            shell.read(f"ready-{partition}")
+        ann.send_signal(signal.SIGUSR1)
+        assert [shell.read(f"got-{partition}") for partition in range(2)] == ["USR1"] * 2
+        ann.terminate()
+        wait_exit(ann, 128 + signal.SIGTERM)
+        assert all("TERM" in shell.read(f"got-{partition}") for partition in range(2))
+
+
+def ls_and_show_list_the_partitions_of_each_worker():
+    def shares():
+        return [(one["owner"], one["partition_count"], one["partitions"], one["stopping"]) for one in shell.lock("a")["holders"]]
+
+    with cluster_shell() as shell, contextlib.ExitStack() as stack:
+        ann = shell.worker("ann", "--partitions 5 --ttl 1h", "trap '' TERM; " + SIMPLE_JOB)
+        stack.callback(os.killpg, ann.pid, signal.SIGKILL)  # Its grace period is twelve minutes.
+        shell.await_shares(ann=5)
+        shell.worker("bob", "--partitions 5 --ttl 1h", SIMPLE_JOB)
+        shell.await_queue("a", 2, 0)
+        assert shares() == [("ann", 5, "0-4", "3-4"), ("bob", 0, "", "")]
+        assert re.search(r"a +partitioned/5 +2 .*\n.* ann: 0-4 \(stopping 3-4\)\n.* bob: none\n", shell.sh("quorate locks ls"))
+        assert re.search(r"ann +5 +0-4 \(stopping 3-4\)\n.*bob +0 +none\n", shell.sh("quorate locks show a"))
+        assert [one["stopping"] for one in json.loads(shell.sh("quorate locks ls --json"))["holders"]] == ["3-4", ""]
+
+
+def a_worker_keeps_its_commands_and_follows_changes_after_its_member_fails():
+    def fail(fault):
+        with cluster_shell(3) as shell:
+            leader = shell.cluster.leader()
+            failing = next(member for member in shell.cluster.members if member is not leader)
+            shell.environment["QUORATE_ENDPOINTS"] = leader.etcd
+            ann = shell.worker("ann", f"--partitions 2 --ttl 12 --endpoints {failing.etcd},{leader.etcd}", SIMPLE_JOB)
+            shell.await_shares(ann=2)
+            failing.process.send_signal(fault)
+            shell.worker("bob", "--partitions 2 --ttl 12", SIMPLE_JOB)
+            shell.await_shares(ann=1, bob=1)
+            assert len(shell.jobs()) == 3 and ann.poll() is None
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(fail, (signal.SIGKILL, signal.SIGSTOP)))
+
+
 def holder_and_queue_order_survive_the_failure_of_their_member():
     for fault in (signal.SIGKILL, signal.SIGSTOP):
         with cluster_shell(3) as shell:
@@ -323,6 +454,9 @@ run([locks_run_is_mutually_exclusive_and_returns_the_right_exit_status, signals_
      commands_leave_a_frozen_member_behind_one_address,
      the_command_has_the_terminal_and_gets_ctrl_c_once, a_disconnected_holder_is_stopped_before_the_next_holder_starts,
      a_job_that_is_stopped_past_its_ttl_writes_nothing, no_child_process_survives_a_killed_holder_or_a_broken_lock,
+     only_the_necessary_partitions_move_and_each_has_its_own_token, partitions_move_only_after_the_processes_of_a_failed_worker_are_gone,
+     a_command_that_ends_is_started_again_with_its_token_and_disturbs_no_other, a_worker_forwards_signals_and_ends_although_its_commands_ignore_them,
+     ls_and_show_list_the_partitions_of_each_worker, a_worker_keeps_its_commands_and_follows_changes_after_its_member_fails,
      holder_and_queue_order_survive_the_failure_of_their_member, a_deadlock_of_nested_runs_is_shown_and_ended,
      each_write_command_needs_a_fence_or_force_write_for_guarded_keys, the_lock_benchmark_sees_no_violation_when_the_leader_is_killed,
      the_load_generator_notices_two_holders, the_lock_guide_examples_print_the_documented_output, the_client_library_lock_cases_pass])

@@ -1,17 +1,18 @@
 #include "cli/data/locks/lock_print.h"
 
+#include <algorithm>
 #include <cctype>
+#include <cstdint>
 #include <cstdio>
 #include <map>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/common/lease_id.h"
-#include "cli/data/endpoint_print.h"
 #include "coord/consul/locks.h"
 #include "coord/znode/paths.h"
 #include "toolkit/json.h"
@@ -20,6 +21,8 @@
 
 namespace quorate::cli {
 namespace {
+
+constexpr std::size_t kListedRangesMax = 6;  // For each worker in `locks ls`.
 
 // Converts for example FORCED_WRITE to forced-write.
 std::string EnumToKebabCase(std::string name) {
@@ -36,7 +39,38 @@ std::string FormatTimeSpan(std::uint64_t ms) {
 
 std::string ModeText(const v1::Ticket& ticket) {
   const std::string mode = EnumToKebabCase(v1::LockMode_Name(ticket.mode()));
-  return ticket.mode() == v1::SEMAPHORE ? mode + "/" + std::to_string(ticket.places()) : mode;
+  const bool has_places = ticket.mode() == v1::SEMAPHORE || ticket.mode() == v1::PARTITIONED;
+  return has_places ? mode + "/" + std::to_string(ticket.places()) : mode;
+}
+
+// Formats the partitions whose tokens are at least `from_token`, for example as "0-15,17,40-42".
+std::string PartitionRanges(const v1::Ticket& worker, std::int64_t from_token, std::size_t ranges_max = SIZE_MAX) {
+  std::vector<std::uint32_t> numbers;
+  for (const v1::Partition& partition : worker.partitions()) {
+    if (partition.token() >= from_token) numbers.push_back(partition.number());
+  }
+  std::ranges::sort(numbers);
+
+  std::vector<std::string> ranges;
+  for (std::size_t first = 0, last = 0; first < numbers.size(); first = ++last) {
+    if (ranges.size() == ranges_max) {
+      ranges.emplace_back("...");
+      break;
+    }
+    while (last + 1 < numbers.size() && numbers[last + 1] == numbers[last] + 1) ++last;
+    ranges.push_back(first == last ? absl::StrCat(numbers[first]) : absl::StrCat(numbers[first], "-", numbers[last]));
+  }
+  return absl::StrJoin(ranges, ",");
+}
+
+std::string StoppingRanges(const v1::Ticket& worker, std::size_t ranges_max = SIZE_MAX) {
+  return worker.stop_from() == 0 ? "" : PartitionRanges(worker, worker.stop_from(), ranges_max);
+}
+
+std::string PartitionsText(const v1::Ticket& worker, std::size_t ranges_max = SIZE_MAX) {
+  if (worker.partitions().empty()) return "none";
+  const std::string stopping = StoppingRanges(worker, ranges_max);
+  return PartitionRanges(worker, 0, ranges_max) + (stopping.empty() ? "" : " (stopping " + stopping + ")");
 }
 
 std::string OwnerText(const std::string& text, const std::string& user) {
@@ -61,7 +95,10 @@ JsonObject TicketJson(const std::string& lock, const v1::Ticket& ticket) {
   out.Add("token", ticket.token()).Add("mode", EnumToKebabCase(v1::LockMode_Name(ticket.mode())));
   out.Add("places", std::uint64_t{ticket.places()}).AddBytes("owner", ticket.owner()).AddBytes("user", ticket.user());
   out.Add("age_ms", ticket.age_ms()).Add("ttl_ms", ticket.ttl_ms()).Add("ttl_left_ms", ticket.ttl_left_ms());
-  return out.Add("wait_left_ms", ticket.wait_left_ms());
+  out.Add("wait_left_ms", ticket.wait_left_ms());
+  if (ticket.mode() != v1::PARTITIONED) return out;
+  out.Add("partition_count", ticket.partitions_size()).Add("partitions", PartitionRanges(ticket, 0));
+  return out.Add("stopping", StoppingRanges(ticket));
 }
 
 void PrintLocksAsJson(const v1::ListLocksResponse& list) {
@@ -80,6 +117,27 @@ void PrintLocksAsJson(const v1::ListLocksResponse& list) {
     out.Add("holder_count", lock.holder_count()).Add("waiter_count", lock.waiter_count());
     PrintLine(out.Add("holders", holders).Add("waiters", waiters).Add("guards", guards).Line());
   }
+}
+
+// A worker's own token admits no write, so the tables leave it out.
+void AddPartitionedLockRows(const v1::Lock& lock, Table* table) {
+  table->Add({Printable(lock.name()), ModeText(lock.holders(0)), std::to_string(lock.holder_count()), "0", "-", "-",
+              "-", GuardsText(lock), "-"});
+  for (const v1::Ticket& worker : lock.holders()) {
+    table->Add(
+        {"", "", "", "", "", FormatTimeSpan(worker.age_ms()), FormatTimeSpan(worker.ttl_left_ms()), "",
+         absl::StrCat(OwnerText(worker.owner(), worker.user()), ": ", PartitionsText(worker, kListedRangesMax))});
+  }
+}
+
+void PrintWorkers(const v1::Lock& lock) {
+  Table table({"TICKET", "MODE", "AGE", "LEFT", "OWNER", "COUNT", "PARTITIONS"});
+  for (const v1::Ticket& worker : lock.holders()) {
+    table.Add({std::to_string(worker.ticket()), ModeText(worker), FormatTimeSpan(worker.age_ms()),
+               FormatTimeSpan(worker.ttl_left_ms()), OwnerText(worker.owner(), worker.user()),
+               std::to_string(worker.partitions_size()), PartitionsText(worker)});
+  }
+  std::fputs(table.Text().c_str(), stdout);
 }
 
 struct LockEdge {
@@ -123,10 +181,18 @@ std::string GuardText(const std::string& prefix) {
   return path.empty() ? prefix : "znode:" + path;
 }
 
+bool IsPartitioned(const v1::Lock& lock) {
+  return !lock.holders().empty() && lock.holders(0).mode() == v1::PARTITIONED;
+}
+
 void PrintLocks(const v1::ListLocksResponse& list, bool json) {
   if (json) return PrintLocksAsJson(list);
   Table table({"NAME", "MODE", "HOLDERS", "WAITERS", "TOKEN", "AGE", "LEFT", "GUARDS", "OWNER"});
   for (const v1::Lock& lock : list.locks()) {
+    if (IsPartitioned(lock)) {
+      AddPartitionedLockRows(lock, &table);
+      continue;
+    }
     const bool held = !lock.holders().empty();
     const v1::Ticket& first = held ? lock.holders(0) : v1::Ticket::default_instance();
     const bool has_token = first.token() != 0;  // A key held by a Consul session has neither token nor age.
@@ -145,6 +211,10 @@ void PrintQueues(const v1::ListLocksResponse& list, bool json) {
     PrintLine(Printable(lock.name()) + ": " + std::to_string(lock.holder_count()) + " holding, " +
               std::to_string(lock.waiter_count()) + " waiting, newest token " + std::to_string(lock.newest_token()) +
               (lock.guards().empty() ? "" : ", guards " + GuardsText(lock)));
+    if (IsPartitioned(lock)) {
+      PrintWorkers(lock);
+      continue;
+    }
     Table table({"TICKET", "STATE", "MODE", "TOKEN", "AGE", "LEFT", "GIVES UP IN", "OWNER"});
     for (const bool holding : {true, false}) {
       for (const v1::Ticket& ticket : holding ? lock.holders() : lock.waiters()) {

@@ -11,7 +11,9 @@ namespace quorate::cli {
 // Formats a guarded prefix for display, for example as "znode:/a" if it stands for a znode subtree.
 std::string GuardText(const std::string& prefix);
 
-void PrintLocks(const v1::ListLocksResponse& list, bool json);   // One line per lock.
+bool IsPartitioned(const v1::Lock& lock);
+
+void PrintLocks(const v1::ListLocksResponse& list, bool json);   // One line per lock, and one per worker.
 void PrintQueues(const v1::ListLocksResponse& list, bool json);  // One line per ticket.
 void PrintIncidents(const v1::ListLocksResponse& list, bool json);
 // Prints the locks that each actor holds and waits for. An actor is a client thread, or a session if the ticket names

@@ -12,7 +12,6 @@
 
 #include "base/hex.h"
 #include "cli/common/connection_flags.h"
-#include "cli/common/lease_id.h"
 #include "cli/data/commands.h"
 #include "cli/data/locks/lock_print.h"
 #include "cli/data/locks/run.h"
@@ -27,7 +26,8 @@ namespace {
 
 using Effect = client::EtcdClient::Effect;
 
-constexpr std::uint32_t kTicketsShownMax = 1'000;  // The server's limit.
+constexpr std::uint32_t kTicketsShownMax = 1'000;     // The server's limit.
+constexpr std::uint32_t kLockPartitionsMax = 16'384;  // The server's limit.
 constexpr double kLockWaitSecondsMax = 365 * 86400.0;
 
 struct LocksArguments : ConnectionArguments, LockRequestArguments {
@@ -62,7 +62,20 @@ int PrintJsonOrText(const LocksArguments& arguments, const JsonObject& json, con
   return success ? kExitGood : kExitRefused;
 }
 
-// Fetches all pages of the lock list, with up to `tickets` tickets per lock, and passes the merged list to `print`.
+// If `lock` is partitioned and lists only some of its workers, reads it again with as many as the server allows.
+Status FetchMissingWorkers(client::EtcdClient& client, v1::Lock* lock) {
+  if (!IsPartitioned(*lock) || std::cmp_equal(lock->holders_size(), lock->holder_count())) return Status::Ok();
+  v1::ListLocksRequest request;
+  request.set_name(lock->name());
+  request.set_tickets(kTicketsShownMax);
+  v1::ListLocksResponse response;
+  RETURN_IF_ERROR(client.Invoke(client::path::kLocksList, request, &response, Effect::kRead));
+  if (!response.locks().empty()) *lock = response.locks(0);
+  return Status::Ok();
+}
+
+// Fetches all pages of the lock list, and passes the merged list to `print`. Each lock has up to `tickets` tickets,
+// except that a partitioned lock has its workers.
 template <class Printer>
 int FetchAllLocks(const LocksArguments& arguments, std::uint32_t tickets, bool incidents, Printer print) {
   const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
@@ -80,6 +93,10 @@ int FetchAllLocks(const LocksArguments& arguments, std::uint32_t tickets, bool i
     if (!page.more() || page.locks().empty()) break;
     request.set_after(page.locks().rbegin()->name());
     request.set_incidents(false);
+  }
+  for (v1::Lock& lock : *merged.mutable_locks()) {
+    const Status status = tickets == kTicketsShownMax ? Status::Ok() : FetchMissingWorkers(**client, &lock);
+    if (!status.ok()) return ReportLockFailure(arguments.command, status);
   }
   print(merged);
   return kExitGood;
@@ -283,6 +300,11 @@ void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std:
       ->needs("--once-per");
   run->add_flag("--repeat-interrupted", args.repeats_interrupted, "run again if this period's run was interrupted")
       ->needs("--once-per");
+  CLI::Option* const partitions =
+      run->add_option("--partitions", args.partitions,
+                      "share this many partitions with other workers, and run the command once for each own partition")
+          ->check(CLI::Range(1u, kLockPartitionsMax));
+  for (const char* const other : {"--shared", "--places", "--wait", "--try", "--once-per"}) partitions->excludes(other);
   run->footer(
       "The command gets its fencing token in QUORATE_FENCING_TOKEN. Signals are\n"
       "forwarded to it. If renewals fail, the command and its child processes get\n"
@@ -291,8 +313,12 @@ void AddLockHolderCommands(const LocksCommands& commands, const std::vector<std:
       "deadlock.\n"
       "With --once-per, the key NAME records the last claimed period. If the current\n"
       "period is already claimed, the command is skipped and the exit status is 0.\n"
+      "With --partitions, each command also gets its number in QUORATE_PARTITION, and\n"
+      "is started again a second after it ends. If its partition moves, it gets\n"
+      "SIGTERM, and SIGKILL after 20% of the TTL.\n"
       "Examples:\n"
       "  quorate locks run backup --wait 1m -- ./backup.sh\n"
+      "  quorate locks run orders --partitions 64 -- ./consume.sh\n"
       "  quorate locks run report --once-per 1h -- ./report.sh");
   CLI::App* const acquire =
       commands.AddNamed("acquire", "Acquire a lock for one TTL and print TOKEN TICKET.", AcquireTicket);
@@ -312,7 +338,7 @@ void AddLockOperatorCommands(const LocksCommands& commands) {
   CLI::App* const ls = commands.Add("ls", "List the locks that are held or that guard keys.", ListLocks);
   ls->add_flag("--incidents", args.incidents,
                "list incidents instead: broken locks, forced writes, deadlocks and expired guarded keys");
-  commands.AddNamed("show", "Show a lock's holders, waiters and incidents.", ShowLock);
+  commands.AddNamed("show", "Show a lock's holders or workers, its waiters and its incidents.", ShowLock);
   CLI::App* const graph = commands.Add("graph", "Show the wait-for graph of lock holders and waiters.", GraphLocks);
   graph->add_flag("--dot", args.dot, "print in Graphviz DOT format")->excludes("--json");
   for (CLI::App* const command : {ls, graph})

@@ -15,16 +15,19 @@
 #include <utility>
 
 #include "cli/data/locks/lock_print.h"
+#include "cli/data/locks/partition_jobs.h"
 #include "cli/data/locks/periodic_job.h"
 #include "cli/data/locks/supervisor.h"
 #include "client/boot_time.h"
 #include "client/error_reasons.h"
+#include "client/library/partitions.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli {
 namespace {
 
 constexpr char kLocksRunCommand[] = "locks run";
+constexpr char kLockThreadVariable[] = "QUORATE_LOCK_THREAD";
 constexpr int kGracesPerTtl = 5;                // The time between SIGTERM and SIGKILL is the TTL divided by this.
 constexpr int kDeadlineUpdateIntervalMs = 100;  // A renewal reaches the supervisor within 5% of the minimum TTL.
 
@@ -99,11 +102,10 @@ Result<quorate::ClientOptions> MakeLibraryClientOptions(const ConnectionArgument
 // A nested `locks run` inherits the outer run's thread id, so the server treats both as one actor. This matches their
 // behavior: the outer run releases nothing while the inner run waits.
 std::uint64_t InheritLockThreadId() {
-  constexpr char kVariable[] = "QUORATE_LOCK_THREAD";
-  const char* const outer = std::getenv(kVariable);
+  const char* const outer = std::getenv(kLockThreadVariable);
   std::uint64_t thread = outer == nullptr ? 0 : std::strtoull(outer, nullptr, 10);
   if (thread == 0) thread = ThisLockThread();
-  ::setenv(kVariable, std::to_string(thread).c_str(), 1);
+  ::setenv(kLockThreadVariable, std::to_string(thread).c_str(), 1);
   return thread;
 }
 
@@ -113,37 +115,81 @@ TakeLock BuildTakeLockRequest(const LockRequestArguments& arguments, const Event
   if (arguments.places != 0) request.mode = TakeLock::Mode::kSemaphore;
   request.options.ttl = std::chrono::seconds(arguments.ttl_seconds);
   request.options.owner = arguments.owner;
-  request.options.thread = InheritLockThreadId();
   request.options.on_lost = [&waiter](const quorate::Error&) { waiter.Wake(); };
   return request;
 }
 
-// Keeps the supervisor's deadline in step with the lock and forwards signals, until the supervisor has finished.
-// Returns true if a signal has asked the command to end.
-bool MonitorLock(const quorate::Grant& grant, Supervisor& supervisor, EventWaiter& waiter) {
-  using State = quorate::Grant::State;
-  State reported_state = State::kHeld;
-  bool was_interrupted = false;
-  do {
-    const auto current = client::BootTime();  // Read first, so that a pause here only makes the deadline earlier.
-    const auto remaining = grant.left();
-    if (remaining.count() > 0) {
-      supervisor.AllowUntil(grant.token().number, current + remaining);
-    } else {
-      supervisor.Stop();
-    }
-    while (const auto signal = waiter.TakeSignal()) {
-      // The terminal already sends Ctrl-C to the command, and many programs treat a second one as a forced stop.
-      const bool from_terminal = signal->ssi_code == SI_KERNEL && signal->ssi_signo != SIGHUP;
-      if (!from_terminal) supervisor.Signal(static_cast<int>(signal->ssi_signo));
-      for (const unsigned ending : {SIGTERM, SIGINT, SIGQUIT, SIGHUP}) was_interrupted |= signal->ssi_signo == ending;
-    }
-    const State state = grant.state();
-    if (std::exchange(reported_state, state) == state || state == State::kLost) continue;
-    PrintRunNotice(grant.token().lock +
+std::chrono::nanoseconds GracePeriod(const LockRequestArguments& arguments) {
+  return std::chrono::nanoseconds(std::chrono::seconds(arguments.ttl_seconds)) / kGracesPerTtl;
+}
+
+// LockMonitor keeps the supervisor's deadline in step with the lock, and forwards signals to the commands.
+class LockMonitor {
+ public:
+  LockMonitor(const quorate::Grant& grant, Supervisor& supervisor, EventWaiter& waiter)
+      : grant_(grant), supervisor_(supervisor), waiter_(waiter) {
+    UpdateDeadline();
+  }
+
+  // Call it after each EventWaiter::Wait.
+  void Update() {
+    UpdateDeadline();
+    ForwardSignals();
+
+    using State = quorate::Grant::State;
+    const State state = grant_.state();
+    if (std::exchange(reported_state_, state) == state || state == State::kLost) return;
+    PrintRunNotice(grant_.token().lock +
                    (state == State::kHeld ? " is renewed again" : " is in doubt: it cannot be renewed on any member"));
+  }
+
+  int ending_signal() const { return ending_signal_; }  // The first signal that asked the commands to end, or zero.
+
+ private:
+  void UpdateDeadline() {
+    const auto current = client::BootTime();  // Read first, so that a pause here only makes the deadline earlier.
+    const auto remaining = grant_.left();
+    if (remaining.count() > 0) {
+      supervisor_.AllowUntil(current + remaining);
+    } else {
+      supervisor_.Stop();
+    }
+  }
+
+  void ForwardSignals() {
+    while (const auto received = waiter_.TakeSignal()) {
+      const int signal = static_cast<int>(received->ssi_signo);
+      // The terminal already sends Ctrl-C to the command, and many programs treat a second one as a forced stop.
+      const bool from_terminal = received->ssi_code == SI_KERNEL && signal != SIGHUP;
+      if (!from_terminal) supervisor_.Signal(signal);
+      if (ending_signal_ == 0 && signal != SIGUSR1 && signal != SIGUSR2) ending_signal_ = signal;
+    }
+  }
+
+  const quorate::Grant& grant_;
+  Supervisor& supervisor_;
+  EventWaiter& waiter_;
+  quorate::Grant::State reported_state_ = quorate::Grant::State::kHeld;
+  int ending_signal_ = 0;
+};
+
+// Returns the command's exit status, or nullopt if the command was terminated.
+std::optional<int> RunOneJob(std::int64_t token, LockMonitor& monitor, Supervisor& supervisor, EventWaiter& waiter) {
+  supervisor.Start(token);
+  do {
+    monitor.Update();
   } while (!waiter.Wait(supervisor.fd()));
-  return was_interrupted;
+
+  const std::vector<Supervisor::JobEnd> ends = supervisor.TakeEnds();
+  supervisor.Finish();
+  return ends.empty() ? std::nullopt : ends.front().status;
+}
+
+void ReleaseLock(quorate::Grant& grant) {
+  const Reply<quorate::Done> released = grant.Release();
+  if (!released.ok())
+    PrintRunNotice((grant.lost().stop_requested() ? "" : "could not release the lock, so it will expire: ") +
+                   released.error().text);
 }
 
 int ReportRunFailure(const quorate::Error& error) {
@@ -172,7 +218,8 @@ auto RetryUnderLimit(EventWaiter& waiter, const Attempt& attempt) {
 }
 
 // A signal cancels the request, and its number is stored in `interrupted`.
-Reply<quorate::Grant> AwaitGrant(quorate::Client& client, const quorate::TakeLock& request, EventWaiter& waiter,
+template <class Request>
+Reply<quorate::Grant> AwaitGrant(quorate::Client& client, const Request& request, EventWaiter& waiter,
                                  int* interrupted) {
   const auto promise = std::make_shared<std::promise<Reply<quorate::Grant>>>();
   auto future = promise->get_future();
@@ -197,10 +244,10 @@ Reply<quorate::Grant> AwaitGrant(quorate::Client& client, const quorate::TakeLoc
 int AcquireLockAndRun(const ConnectionArguments& connection, const quorate::ClientOptions& options,
                       const LockRequestArguments& arguments, const std::vector<std::string>& command,
                       EventWaiter& waiter) {
-  const TakeLock request = BuildTakeLockRequest(arguments, waiter);
+  TakeLock request = BuildTakeLockRequest(arguments, waiter);
+  request.options.thread = InheritLockThreadId();
   Supervisor supervisor;
-  const auto grace = std::chrono::nanoseconds(request.options.ttl) / kGracesPerTtl;
-  const Status forked = supervisor.Fork(command, grace, waiter.original_mask());
+  const Status forked = supervisor.Fork(command, GracePeriod(arguments), waiter.original_mask());
   if (!forked.ok()) return FailToRun(kLocksRunCommand, forked.message());
 
   quorate::Client client(connection.endpoints, options);
@@ -228,21 +275,64 @@ int AcquireLockAndRun(const ConnectionArguments& connection, const quorate::Clie
     if (!*won) return ReportClaimedPeriod(arguments.name);
   }
 
-  const bool was_interrupted = MonitorLock(*grant, supervisor, waiter);
-  const std::optional<int> status = supervisor.Finish();
+  LockMonitor monitor(*grant, supervisor, waiter);
+  const std::optional<int> status = RunOneJob(grant->token().number, monitor, supervisor, waiter);
   if (!status) PrintRunNotice(arguments.name + " is lost: the command was terminated");
   if (job) {
     const char* end = status == 0 ? "succeeded" : "failed";
-    if (was_interrupted || !status) end = "interrupted";
+    if (monitor.ending_signal() != 0 || !status) end = "interrupted";
     const Reply<quorate::Done> recorded = RetryUnderLimit(waiter, [&] { return job->RecordEnd(*grant, end); });
     if (!recorded.ok()) PrintRunNotice("could not record how the run has ended: " + recorded.error().text);
   }
 
-  const Reply<quorate::Done> released = grant->Release();
-  if (!released.ok())
-    PrintRunNotice((grant->lost().stop_requested() ? "" : "could not release the lock, so it will expire: ") +
-                   released.error().text);
+  ReleaseLock(*grant);
   return status.value_or(kExitLockLost);
+}
+
+int JoinWorkersAndRun(const ConnectionArguments& connection, const quorate::ClientOptions& options,
+                      const LockRequestArguments& arguments, const std::vector<std::string>& command,
+                      EventWaiter& waiter) {
+  ::unsetenv(kLockThreadVariable);  // The commands run in parallel, so each is an actor of its own.
+  Supervisor supervisor;
+  const Status forked = supervisor.Fork(command, GracePeriod(arguments), waiter.original_mask());
+  if (!forked.ok()) return FailToRun(kLocksRunCommand, forked.message());
+
+  PartitionJobs jobs(arguments.name, supervisor, PrintRunNotice);
+  client::JoinWorkers request{.lock = BuildTakeLockRequest(arguments, waiter),
+                              .on_changes = [&jobs, &waiter](client::PartitionChanges changes) {
+                                jobs.OnChanges(std::move(changes));
+                                waiter.Wake();
+                              }};
+  request.lock.places = arguments.partitions;
+  quorate::Client client(connection.endpoints, options);
+  int interrupted = 0;
+  Reply<quorate::Grant> grant =
+      RetryUnderLimit(waiter, [&] { return AwaitGrant(client, request, waiter, &interrupted); });
+  if (interrupted != 0) return 128 + interrupted;
+  if (!grant.ok()) return ReportRunFailure(grant.error());
+
+  // A command that ignored the signal would keep all partitions of this worker idle, so it gets only a grace period.
+  std::optional<std::chrono::nanoseconds> stop_at;
+  LockMonitor monitor(*grant, supervisor, waiter);
+  for (;;) {
+    monitor.Update();
+    if (monitor.ending_signal() != 0 && !stop_at) {
+      jobs.StartNoMoreJobs();
+      stop_at = client::BootTime() + GracePeriod(arguments);
+    }
+    jobs.Update(client);
+    const bool is_leaving = stop_at && (!jobs.has_running_jobs() || client::BootTime() >= *stop_at);
+    if (is_leaving || supervisor.has_exited()) break;
+
+    if (grant->state() == quorate::Grant::State::kHeld) jobs.StartDueJobs();
+    waiter.Wait(supervisor.fd());
+  }
+
+  const bool is_lost = supervisor.has_exited();
+  supervisor.Finish();
+  if (is_lost) PrintRunNotice(arguments.name + " is lost: the commands were terminated");
+  ReleaseLock(*grant);
+  return is_lost ? kExitLockLost : 128 + monitor.ending_signal();
 }
 
 }  // namespace
@@ -259,7 +349,8 @@ int RunUnderLock(const ConnectionArguments& connection, const LockRequestArgumen
   const Result<quorate::ClientOptions> options = MakeLibraryClientOptions(connection);
   if (!options.ok()) return FailToRun(kLocksRunCommand, options.status().message());
   EventWaiter waiter;
-  const int status = AcquireLockAndRun(connection, *options, arguments, command, waiter);
+  const auto run = arguments.partitions == 0 ? AcquireLockAndRun : JoinWorkersAndRun;
+  const int status = run(connection, *options, arguments, command, waiter);
   if (status == 128 + SIGINT) waiter.DieIfInterrupted();
   return status;
 }

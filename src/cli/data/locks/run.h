@@ -1,5 +1,5 @@
-// Implements `quorate locks run`, which runs a command while holding a lock. The lock is released only after the
-// command and all its descendants have exited.
+// Implements `quorate locks run`, which runs a command while holding a lock, or one for each of a worker's partitions.
+// A lock or a partition is released only after its command and all descendants of that command have exited.
 #pragma once
 
 #include <chrono>
@@ -26,12 +26,14 @@ struct LockRequestArguments {
   std::optional<std::chrono::milliseconds> wait;  // If absent, waits without a limit.
   std::string owner;
   // Only for `locks run`.
+  std::uint32_t partitions = 0;  // If nonzero, the process is a worker that shares this many partitions.
   std::optional<std::chrono::milliseconds> once_per;
   std::chrono::milliseconds period_offset{0};
   bool repeats_interrupted = false;
 };
 
 // Returns the command's exit status, or kExitLockLost if the command was terminated because the lock was lost.
+// A worker ends only with kExitLockLost, or with 128 plus the number of a signal.
 // REQUIRES: the process has only one thread, because this function forks and blocks signals.
 int RunUnderLock(const ConnectionArguments& connection, const LockRequestArguments& arguments,
                  const std::vector<std::string>& command);
