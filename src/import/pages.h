@@ -12,12 +12,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 
 #include "base/hex.h"
 #include "base/result.h"
 #include "base/sha256.h"
 #include "client/etcd_client.h"
+#include "client/retry.h"
 #include "toolkit/connection.h"
 
 namespace quorate::cli {
@@ -32,16 +32,13 @@ struct Patience {
 // Calls until the answer is not that the server is away. What is written must bear being written twice.
 template <class Call>
 auto TryAgain(const Patience& patience, Call call) -> decltype(call()) {
-  const auto given_up = std::chrono::steady_clock::now() + patience.seconds;
-  bool told = false;
-  for (;;) {
+  client::Retry retry({.pause = std::chrono::milliseconds(200), .timeout = patience.seconds});
+  for (bool first = true;; first = false) {
     auto answer = call();
     if (answer.ok() || !IsAway(answer.status())) return answer;
     if (patience.interrupted()) return Status(StatusCode::kCancelled, "interrupted");
-    if (std::chrono::steady_clock::now() >= given_up) return answer;
-    if (!told) patience.waiting(answer.status());
-    told = true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    if (!retry.Pause()) return answer;
+    if (first) patience.waiting(answer.status());
   }
 }
 

@@ -67,14 +67,14 @@ class WriteRun {
     const std::size_t conns =
         options_.conns > 0 ? static_cast<std::size_t>(options_.conns) : options_.endpoints.size() * kConnsPerEndpoint;
     for (std::size_t i = 0; i < conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
-    for (const auto& connection : connections_) connection->link.Open();
+    for (const auto& connection : connections_) connection->link.Connect();
     report_.begin_ns = Reactor::NowNs();
     if (!options_.fault_command.empty()) ArmFault();
     Pace();
     context_.run();
     const bool reached = std::any_of(connections_.begin(), connections_.end(),
                                      [](const auto& connection) { return connection->link.was_ever_ready(); });
-    const Status last_failure = connections_.front()->link.last_failure();
+    const Status last_failure = connections_.front()->link.last_error();
     connections_.clear();
     if (fault_pid_ > 0) ::waitpid(fault_pid_, nullptr, 0);
     if (!reached) return last_failure.ok() ? net::ConnectError("timed out") : last_failure;
@@ -146,7 +146,7 @@ class WriteRun {
   }
 
   bool Send(std::size_t index, ServerLink& link) {
-    if (!link.ready()) return false;
+    if (!link.usable()) return false;
     etcdserverpb::PutRequest request;
     request.set_key(KeyOf(index));
     request.set_value(LoadValue(request.key(), options_.value_bytes));

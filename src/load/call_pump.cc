@@ -39,7 +39,7 @@ struct CallPump::Connection {
 };
 
 bool CallPump::Slot::Begin() {
-  if (!pump_.alive_ || !connection_.link.ready()) return false;
+  if (!pump_.alive_ || !connection_.link.usable()) return false;
   Job job;
   if (!pump_.next_(&job)) return false;
   tag_ = job.tag;
@@ -71,7 +71,7 @@ CallPump::~CallPump() {
 }
 
 void CallPump::Open() {
-  for (const auto& connection : connections_) connection->link.Open();
+  for (const auto& connection : connections_) connection->link.Connect();
 }
 
 void CallPump::Start(Connection& connection) {

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "client/retry.h"
 #include "load/load.h"
 #include "load/report.h"
 
@@ -47,16 +48,16 @@ struct Shared {
 
 // A put that was done twice is only one revision more.
 bool Write(client::EtcdClient& client, const etcdserverpb::TxnRequest& txn, Shared* shared) {
-  const double given_up = Now() + shared->options.timeout_seconds;
+  client::Retry retry(
+      {.pause = kPauseAfterError, .timeout = std::chrono::duration<double>(shared->options.timeout_seconds)});
   while (!shared->failed) {
     const auto answer = client.Txn(txn);
     if (answer.ok()) return true;
-    if (Now() > given_up || IsPermanentError(answer.status())) {
+    if (IsPermanentError(answer.status()) || !retry.Pause()) {
       shared->Fail(answer.status());
       return false;
     }
     ++shared->retries;
-    std::this_thread::sleep_for(kPauseAfterError);
   }
   return false;
 }

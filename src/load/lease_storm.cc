@@ -49,7 +49,7 @@ class LeaseStorm final : private net::ClientCallHandler {
             [this](const CallPump::Answer& answer) { OnPut(answer); }) {}
 
   Result<LeaseStormReport> Run() {
-    watch_.Open();
+    watch_.Connect();
     At(options_.after_seconds, [this] { BeginStorm(); });
     context_.run();
     ending_ = true;

@@ -41,18 +41,16 @@ std::uint64_t NextRandom(std::uint64_t* state) {
 class IdleWatch final : public net::ClientCallHandler {
  public:
   void Open(ServerLink& link) {
-    if (call_ != nullptr) return;
-    call_ = link.Start(client::path::kWatch, this);
     etcdserverpb::WatchRequest request;
     request.mutable_create_request()->set_key("bench-idle");
-    if (call_ != nullptr) call_->Send(request.SerializeAsString());
+    if (link.Stream(client::path::kWatch, request.SerializeAsString(), this) != nullptr) ++open_calls_;
   }
   void OnMessage(std::string_view) override {}
-  void OnDone(const net::CallEnd&) override { call_ = nullptr; }
-  bool is_open() const { return call_ != nullptr; }
+  void OnDone(const net::CallEnd&) override { --open_calls_; }
+  bool is_open() const { return open_calls_ > 0; }
 
  private:
-  net::ClientCall* call_ = nullptr;
+  int open_calls_ = 0;  // The connection to a member that is stopping may overlap with the next.
 };
 
 // Sends compactions without waiting for them, as Kubernetes does, and counts those that fail.
@@ -92,7 +90,7 @@ class LoadRun {
     for (const client::Endpoint& endpoint : options_.endpoints) floor_at_.push_back(&floors_[endpoint.space]);
     for (std::uint64_t i = 0; i < options_.keys; ++i) keys_.push_back(LoadKey(i, options_.key_bytes));
     for (int i = 0; i < options_.conns; ++i) connections_.push_back(std::make_unique<Connection>(*this, i));
-    for (const auto& connection : connections_) connection->link.Open();
+    for (const auto& connection : connections_) connection->link.Connect();
     At(kReachNs, [this] { CheckReached(); });
     context_.run();
     phase_ = Phase::kEnd;
@@ -125,6 +123,7 @@ class LoadRun {
     bool busy_ = false;
     LoadKind kind_ = LoadKind::kPut;
     std::uint64_t key_ = 0;
+    std::size_t member_ = 0;
     std::uint64_t begun_ns_ = 0;
     std::int64_t floor_ = 0;              // the highest revision acknowledged before it was sent
     std::optional<std::string> verdict_;  // empty text = right
@@ -173,8 +172,8 @@ class LoadRun {
         });
       }
     }
-    Fail(connections_.front()->link.last_failure().ok() ? net::ConnectError("timed out")
-                                                        : connections_.front()->link.last_failure());
+    Fail(connections_.front()->link.last_error().ok() ? net::ConnectError("timed out")
+                                                      : connections_.front()->link.last_error());
   }
 
   void BeginLoad() {
@@ -277,7 +276,7 @@ class LoadRun {
     return messages_.range.SerializeAsString();
   }
 
-  std::int64_t& FloorOf(const Slot& slot) { return *floor_at_[slot.connection_.link.at()]; }
+  std::int64_t& FloorOf(const Slot& slot) { return *floor_at_[slot.member_]; }
 
   // What is wrong with the answer; empty when nothing is.
   std::string Check(const Slot& slot, std::string_view message) {
@@ -361,8 +360,9 @@ class LoadRun {
 };
 
 void LoadRun::Slot::Begin() {
-  if (run_.phase_ == Phase::kEnd || !connection_.link.ready() || !run_.Choose(*this)) return;
+  if (run_.phase_ == Phase::kEnd || !connection_.link.usable() || !run_.Choose(*this)) return;
   verdict_.reset();
+  member_ = connection_.link.member_index();
   floor_ = run_.FloorOf(*this);
   begun_ns_ = Reactor::NowNs();
   const std::string_view path = kind_ == LoadKind::kPut   ? client::path::kPut

@@ -201,11 +201,11 @@ Result<LockLoadReport> RunLockLoad(const LockLoadOptions& options) {
   std::deque<Contender> clients;  // Must outlive the calls in flight on `links`.
   std::deque<ServerLink> links;
   for (std::size_t i = 0; i < std::min(options.conns, options.clients); ++i) {
-    links.emplace_back(load.reactor, options.endpoints, i, kLockConnectTimeoutNs, [] {}).Open();
+    links.emplace_back(load.reactor, options.endpoints, i, kLockConnectTimeoutNs, [] {}).Connect();
   }
   const std::uint64_t deadline_ns = net::Reactor::NowNs() + kLockConnectTimeoutNs * (options.endpoints.size() + 1);
-  RETURN_IF_ERROR(ContendUntil(load, [&] { return links[0].ready() || net::Reactor::NowNs() > deadline_ns; }));
-  if (!links[0].ready() && !links[0].last_failure().ok()) return links[0].last_failure();
+  RETURN_IF_ERROR(ContendUntil(load, [&] { return links[0].usable() || net::Reactor::NowNs() > deadline_ns; }));
+  if (!links[0].usable() && !links[0].last_error().ok()) return links[0].last_error();
   for (std::size_t i = 0; i < options.clients; ++i) clients.emplace_back(load).Start(&links[i % links.size()]);
   RETURN_IF_ERROR(ContendUntil(load, [&] { return load.leases == options.clients; }));
   RETURN_IF_ERROR(ContendFor(load, options.warmup_seconds));

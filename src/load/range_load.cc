@@ -61,7 +61,7 @@ class RangeRun final : private net::ClientCallHandler {
         link_(reactor_, options.endpoints, 0, kConnectTimeoutNs, [this] { OnReady(); }) {}
 
   Result<RangeLoadReport> Run() {
-    link_.Open();
+    link_.Connect();
     context_.run();
     if (!failure_.ok()) return failure_;
     return report_;

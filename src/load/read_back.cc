@@ -42,7 +42,7 @@ class ReadBack {
     if (left_ == 0) return report_;
     const std::size_t links = endpoints_.size() * kLinksPerEndpoint;
     for (std::size_t i = 0; i < links; ++i) links_.push_back(std::make_unique<Link>(*this, i));
-    for (const auto& link : links_) link->link.Open();
+    for (const auto& link : links_) link->link.Connect();
     last_answer_ns_ = Reactor::NowNs();
     Watch();
     context_.run();
@@ -146,7 +146,7 @@ class ReadBack {
 };
 
 void ReadBack::Reader::Begin() {
-  if (run_.stopping_ || run_.todo_.empty() || !link_.link.ready()) return;
+  if (run_.stopping_ || run_.todo_.empty() || !link_.link.usable()) return;
   index_ = run_.todo_.front();
   etcdserverpb::RangeRequest request;
   request.set_key(run_.expected_[index_].key);

@@ -1,59 +1,40 @@
-// ServerLink: one connection of the load generator that stays with a list of members: when it is lost or given up, it
-// goes on at the next endpoint.
-//
-// Used by the closed-loop load and by the availability check. Thread rule: the reactor's thread. Invariants:
-//  1. on_ready is called from the loop each time the link has become usable, never from inside a call of this class.
-//  2. A call is never sent twice: calls that end with their connection end with an error, and that is final here.
+// ServerLink is a ClusterConnection as the load generator needs it: it stays connected, and its short pauses hardly add
+// to a measured outage. A call that ends with its connection is not repeated. It runs on the reactor's thread.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <string>
-#include <string_view>
+#include <utility>
 #include <vector>
 
+#include "base/time_units.h"
+#include "client/cluster_connection.h"
 #include "client/etcd_client.h"
-#include "net/client/grpc_client.h"
-#include "net/reactor.h"
 
 namespace quorate::cli {
 
-class ServerLink final : private net::Timer {
+class ServerLink final : public client::ClusterConnection {
  public:
-  // Begins at `first`, modulo the number of endpoints. `endpoints` must live as long as this.
+  // After Connect, the event loop calls `on_ready` each time that the link has become usable.
   ServerLink(net::Reactor& reactor, const std::vector<client::Endpoint>& endpoints, std::size_t first,
-             std::uint64_t connect_timeout_ns, std::function<void()> on_ready);
-  ~ServerLink() override;
+             std::uint64_t connect_timeout_ns, std::function<void()> on_ready)
+      : ClusterConnection(reactor, endpoints,
+                          {.connect_timeout_ns = connect_timeout_ns,
+                           .rotation = {.first = first, .pause_ns = 20 * kMillisecond},
+                           .on_usable = [this, on_ready = std::move(on_ready)] {
+                             ResetBackoff();
+                             was_ever_ready_ = true;
+                             on_ready();
+                           }}) {}
 
-  void Open();
-  bool ready() const { return channel_.state() == net::ChannelState::kReady && !leaving_; }
-  // Null when the link is not usable right now; on_ready follows.
-  net::ClientCall* Unary(std::string_view path, std::string request, net::ClientCallHandler* handler,
-                         std::uint64_t timeout_ns);
-  // Opens a stream without a deadline. Null as for Unary.
-  net::ClientCall* Start(std::string_view path, net::ClientCallHandler* handler) {
-    return ready() ? channel_.Start(path, handler, 0) : nullptr;
+  // Gives the member up. Several calls that time out together cause one failover.
+  void MoveOn() {
+    if (usable()) CloseAndFailOver();
   }
-  // Gives the connection up, with all its calls, at the end of this turn.
-  void MoveOn();
   bool was_ever_ready() const { return was_ever_ready_; }
-  std::size_t at() const { return at_; }  // among the endpoints
-  const Status& last_failure() const { return last_failure_; }
 
  private:
-  void OnTimer() override;
-  void OnState(net::ChannelState state, const Status& why);
-  void Connect();
-
-  net::Reactor& reactor_;
-  const std::vector<client::Endpoint>& endpoints_;
-  std::size_t at_;
-  const std::function<void()> on_ready_;
-  net::GrpcChannel channel_;
-  std::size_t failures_ = 0;  // in a row
-  Status last_failure_;
-  bool leaving_ = false;
   bool was_ever_ready_ = false;
 };
 

@@ -8,7 +8,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -16,6 +15,7 @@
 #include "cli/admin/commands.h"
 #include "cli/common/connection_flags.h"
 #include "cli/common/start_command.h"
+#include "client/retry.h"
 #include "coord/errors.h"
 #include "coord/space/types.h"
 #include "monitor/health/health_report.h"
@@ -304,15 +304,14 @@ Status SetZoneAndRole(client::EtcdClient& client, const MemberArguments& argumen
 // refuses to add a member until it has.
 Result<etcdserverpb::MemberAddResponse> AddWhenReady(client::EtcdClient& client,
                                                      const etcdserverpb::MemberAddRequest& request) {
-  constexpr int kAttempts = 50;
-  constexpr std::chrono::milliseconds kPause(200);
+  client::Retry retry({.pause = std::chrono::milliseconds(200), .attempts_max = 50});
   const auto has_started = [](const etcdserverpb::Member& member) { return !member.name().empty(); };
-  for (int attempt = 1;; ++attempt) {
+  for (;;) {
     Result<etcdserverpb::MemberAddResponse> response = client.MemberAdd(request);
-    if (attempt == kAttempts || response.status().reason() != Reason::kNotEnoughStarted) return response;
+    if (response.status().reason() != Reason::kNotEnoughStarted) return response;
     const Result<etcdserverpb::MemberListResponse> list = AskMembers(client);
-    if (!list.ok() || !std::all_of(list->members().begin(), list->members().end(), has_started)) return response;
-    std::this_thread::sleep_for(kPause);
+    if (!list.ok() || !std::all_of(list->members().begin(), list->members().end(), has_started) || !retry.Pause())
+      return response;
   }
 }
 

@@ -10,13 +10,14 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <thread>
 
 #include "base/quantities.h"
 #include "base/reason.h"
 #include "cli/common/connection_flags.h"
 #include "cli/data/commands.h"
+#include "client/member_rotation.h"
 #include "client/profile.h"
+#include "client/retry.h"
 #include "env/posix/host_port.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/input.h"
@@ -34,7 +35,6 @@ using frontend::consul::Input;
 using frontend::consul::Value;
 
 constexpr std::size_t kPageBytesMax = 64 << 20;
-constexpr std::chrono::milliseconds kRetryPause(100);
 
 struct ServicesArguments {
   ConnectionArguments connection;
@@ -54,8 +54,7 @@ class CatalogReader {
   Result<std::string> Get(const std::string& target);
   Result<std::string> GetFrom(const client::Endpoint& endpoint, const std::string& target, double seconds) const;
 
-  std::vector<client::Endpoint> endpoints_;
-  std::size_t current_ = 0;
+  client::MemberRotation<client::Endpoint> members_;
   std::string token_;
   double timeout_seconds_ = 0;
 };
@@ -64,11 +63,12 @@ Result<CatalogReader> CatalogReader::Open(const ServicesArguments& arguments) {
   const ConnectionArguments& connection = arguments.connection;
   CatalogReader reader;
   reader.timeout_seconds_ = connection.timeout_seconds;
-  ASSIGN_OR_RETURN(reader.endpoints_, Endpoints(connection));
-  RETURN_IF_ERROR(LogIn(connection, &reader.endpoints_));
+  ASSIGN_OR_RETURN(std::vector<client::Endpoint> endpoints, Endpoints(connection));
+  RETURN_IF_ERROR(LogIn(connection, &endpoints));
+  reader.members_ = client::MemberRotation(endpoints);
 
   // A profile is its own certificate file. Its token must not travel without TLS, because its key would not either.
-  const bool uses_tls = std::ranges::none_of(reader.endpoints_, [](const auto& at) { return at.tls == nullptr; });
+  const bool uses_tls = std::ranges::none_of(endpoints, [](const auto& at) { return at.tls == nullptr; });
   if (!arguments.token_file.empty()) {
     ASSIGN_OR_RETURN(reader.token_, env::ReadTokenFile(arguments.token_file));
   } else if (const Result<client::Profile> profile = client::ReadProfile(connection.cert); profile.ok() && uses_tls) {
@@ -94,23 +94,22 @@ Status CatalogReader::ForEach(const std::string& path, const char* field,
 Result<std::string> CatalogReader::Get(const std::string& target) {
   using Seconds = std::chrono::duration<double>;
   const auto deadline = std::chrono::steady_clock::now() + Seconds(timeout_seconds_);
-  const double attempt_seconds = timeout_seconds_ / (endpoints_.size() == 1 ? 1 : 2);
-  for (;;) {
-    Status failure;
-    for (std::size_t tried = 0; tried < endpoints_.size(); ++tried) {
-      const double seconds_left = Seconds(deadline - std::chrono::steady_clock::now()).count();
-      if (seconds_left <= 0 && !failure.ok()) return failure;
-      const double seconds = std::clamp(seconds_left, std::min(attempt_seconds, 0.1), attempt_seconds);
-      Result<std::string> body = GetFrom(endpoints_[current_], target, seconds);
-      const bool lacks_port = body.status().code() == StatusCode::kUnimplemented;
-      if (body.ok() || !(IsAway(body.status()) || lacks_port)) return body;
+  const auto remaining = [deadline] { return Seconds(deadline - std::chrono::steady_clock::now()); };
+  const double attempt_seconds = timeout_seconds_ / (members_.size() == 1 ? 1 : 2);
+  members_.ResetBackoff();
+  for (Status failure;;) {
+    const double seconds = std::clamp(remaining().count(), std::min(attempt_seconds, 0.1), attempt_seconds);
+    Result<std::string> body = GetFrom(members_.current(), target, seconds);
+    const bool lacks_port = body.status().code() == StatusCode::kUnimplemented;
+    if (body.ok() || !(IsAway(body.status()) || lacks_port)) return body;
+    if (failure.ok() || !IsNobodyThere(body.status())) failure = body.status();
 
-      if (failure.ok() || !IsNobodyThere(body.status())) failure = body.status();
-      current_ = (current_ + 1) % endpoints_.size();
-    }
-    const bool may_recover = IsAway(failure) && !IsNobodyThere(failure);
-    if (!may_recover || std::chrono::steady_clock::now() + kRetryPause >= deadline) return failure;
-    std::this_thread::sleep_for(kRetryPause);
+    const std::chrono::nanoseconds pause(members_.FailOver());
+    if (pause >= remaining()) return failure;
+    if (pause.count() == 0) continue;
+    if (!IsAway(failure) || IsNobodyThere(failure)) return failure;
+    client::SleepUnless(nullptr, pause);
+    failure = Status::Ok();
   }
 }
 

@@ -5,8 +5,7 @@
 
 #include "base/hex.h"
 #include "base/prefix.h"
-#include "cli/common/lease_id.h"
-#include "cli/data/kv_requests.h"
+#include "client/retry.h"
 
 namespace quorate::cli {
 namespace {
@@ -139,7 +138,7 @@ Status Queue::WaitForDelete(const std::string& key, std::int64_t revision, const
 }
 
 Status Queue::WaitForTurn(const Place& place, const std::function<bool()>& stop) {
-  for (;;) {
+  for (client::Retry retry({.pause = kBetweenTries, .stop = stop});;) {
     if (Asked(stop)) return {StatusCode::kCancelled, "interrupted while waiting"};
     RangeRequest request = OfPrefix(prefix_, RangeRequest::DESCEND);
     request.set_max_create_revision(place.revision - 1);
@@ -148,7 +147,7 @@ Status Queue::WaitForTurn(const Place& place, const std::function<bool()>& stop)
     const Status waited =
         before.ok() ? WaitForDelete(before->kvs(0).key(), before->header().revision() + 1, stop) : before.status();
     if (!waited.ok() && !WorthTryingAgain(waited)) return waited;
-    if (!waited.ok()) std::this_thread::sleep_for(kBetweenTries);
+    if (!waited.ok()) retry.Pause();
   }
   const Result<RangeResponse> own = Get(place);
   if (!own.ok()) return own.status();
@@ -210,7 +209,7 @@ Status Queue::Follow(const RangeResponse& first, const std::function<bool(const 
 
 Status Queue::Observe(const std::function<bool(const RangeResponse&)>& on_leader, const std::function<bool()>& stop) {
   bool go_on = true;
-  while (go_on && !Asked(stop)) {
+  for (client::Retry retry({.pause = kBetweenTries, .stop = stop}); go_on && !Asked(stop);) {
     const Result<RangeResponse> first = client_.Range(OfPrefix(prefix_, RangeRequest::ASCEND));
     Status seen = first.status();
     if (first.ok() && first->kvs_size() > 0) {
@@ -225,7 +224,7 @@ Status Queue::Observe(const std::function<bool(const RangeResponse&)>& on_leader
           create, [](const etcdserverpb::WatchResponse& response) { return response.events_size() == 0; }, stop);
     }
     if (!seen.ok() && !WorthTryingAgain(seen)) return seen;
-    if (!seen.ok()) std::this_thread::sleep_for(kBetweenTries);
+    if (!seen.ok()) retry.Pause();
   }
   return Status::Ok();
 }

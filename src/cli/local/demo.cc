@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <thread>
 
 #include "client/fence_metadata.h"
+#include "client/retry.h"
 #include "toolkit/interrupt.h"
 #include "toolkit/output.h"
 
@@ -77,12 +77,9 @@ Status Confirm(bool holds, const std::string& outcome) {
 }
 
 Status Retry(const std::function<Status()>& attempt) {
-  const Clock::time_point deadline = Clock::now() + std::chrono::minutes(1);
-  for (;;) {
-    Status status = attempt();
-    if (status.ok() || Interrupted() != 0 || Clock::now() > deadline) return status;
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  }
+  client::Retry retry(
+      {.pause = std::chrono::milliseconds(20), .timeout = std::chrono::minutes(1), .stop = Interrupted});
+  return retry.Until(attempt, &Status::ok);
 }
 
 std::string FormatElapsed(Clock::duration elapsed) {

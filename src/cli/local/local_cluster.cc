@@ -16,11 +16,11 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
-#include <thread>
 
 #include "base/crash/crash_report.h"
 #include "base/text.h"
 #include "cli/common/action.h"
+#include "client/retry.h"
 #include "env/posix/listen_sockets.h"
 #include "node/process/parent_exit.h"
 #include "toolkit/blocking_http.h"
@@ -177,14 +177,13 @@ Status LocalCluster::WaitUntilHealthy() {
     const Result<net::HttpReply> reply = SendHttp(EndpointAt(node.etcd_port), {"GET", "/health", ""}, 2);
     return reply.ok() && reply->status == 200;
   };
-  const auto deadline = std::chrono::steady_clock::now() + kHealthTimeout;
+  client::Retry retry({.pause = kHealthPollInterval, .timeout = kHealthTimeout});
   while (!std::ranges::all_of(nodes_, is_healthy)) {
     if (Interrupted() != 0) return {StatusCode::kCancelled, "interrupted"};
     ReportExits();
     const bool all_running = std::ranges::all_of(nodes_, [](const LocalNode& node) { return node.pid > 0; });
-    if (!all_running || std::chrono::steady_clock::now() > deadline)
+    if (!all_running || !retry.Pause())
       return Status::Unavailable("the cluster did not become healthy" + DescribeStartFailure(options_.directory));
-    std::this_thread::sleep_for(kHealthPollInterval);
   }
   return Status::Ok();
 }

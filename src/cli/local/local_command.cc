@@ -4,10 +4,10 @@
 #include <cstdio>
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "cli/local/commands.h"
 #include "cli/local/local_cluster.h"
+#include "client/retry.h"
 #include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
 #include "toolkit/json.h"
@@ -107,7 +107,8 @@ int RunLocal(LocalArguments arguments) {
   if (!started.ok()) return FailToRun("local", started.message());
   PrintLocalCluster(arguments, cluster);
   std::fflush(stdout);
-  while (Interrupted() == 0 && cluster.ReportExits()) std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  client::Retry poll({.pause = std::chrono::milliseconds(200), .stop = Interrupted});
+  poll.Until([&cluster] { return !cluster.ReportExits(); });
   return kExitGood;
 }
 

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <csignal>
 #include <cstdlib>
@@ -9,6 +10,8 @@
 #include <utility>
 
 #include "client/endpoint.h"
+#include "client/library/wire.h"
+#include "client/paths.h"
 #include "client/profile.h"
 #include "env/posix/tls_context.h"
 
@@ -56,8 +59,8 @@ Client::Core::Operation::Operation(Core& core, CallOptions options)
 void Client::Core::Operation::Begin() {
   const auto timeout = options_.timeout.count() == 0 ? core_.options().timeout : options_.timeout;
   if (timeout != kNoTimeout) {
-    deadline_ = std::chrono::steady_clock::now() + timeout;
-    deadline_timer_.expires_at(*deadline_);
+    deadline_ns_ = net::Reactor::NowNs() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));
+    deadline_timer_.expires_after(timeout);
     deadline_timer_.async_wait([self = shared_from_this()](const boost::system::error_code& error) {
       if (!error) self->End({ErrorCode::kDeadlineExceeded, "context deadline exceeded"});
     });
@@ -78,7 +81,7 @@ void Client::Core::Operation::Complete(const Error* error) {
   deadline_timer_.cancel();
   on_stop_.reset();
   OnEnd(error);
-  if (!has_open_calls()) Unregister();
+  Unregister();
   if (blocks_shutdown() && core_.on_loop()) {
     --core_.shutdown_blockers_;
     core_.StopIfDrained();
@@ -97,20 +100,23 @@ void Client::Core::Operation::Unregister() {
   if (core_.on_loop()) core_.operations_.erase(shared_from_this());
 }
 
-std::uint64_t Client::Core::Operation::remaining_ns() const {
-  if (!deadline_) return 0;
-  const auto remaining = (*deadline_ - std::chrono::steady_clock::now()).count();
-  return remaining > 0 ? static_cast<std::uint64_t>(remaining) : 1;
-}
-
 // ---- Core
 
 Client::Core::Core(const std::string& endpoints, ClientOptions options)
     : options_(std::move(options)), pid_(::getpid()), work_(context_.get_executor()), reactor_(context_) {
   Result<std::vector<client::Endpoint>> cluster = ResolveCluster(endpoints, &options_);
   if (!cluster.ok()) config_error_ = AsError(cluster.status());
+  const client::ConnectionOptions connection{
+      .user = options_.user,
+      .password = options_.password,
+      .connect_timeout_ns = static_cast<std::uint64_t>(std::max<std::int64_t>(options_.connect_timeout.count(), 1)),
+      .rotation = {.doublings_max = 3}};
   cluster_ = std::make_unique<client::ClusterConnection>(
-      reactor_, cluster.ok() ? std::move(cluster).value() : std::vector<client::Endpoint>(), options_);
+      reactor_, cluster.ok() ? std::move(cluster).value() : std::vector<client::Endpoint>(), connection);
+
+  quorate::Get probe{std::string(1, '\0')};
+  probe.count_only = probe.serializable = true;
+  cluster_->set_probe(client::ClusterConnection::Probe{client::path::kRange, client::Encode(probe)});
 }
 
 void Client::Core::Run() {

@@ -24,7 +24,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "client/library/cluster_connection.h"
+#include "client/cluster_connection.h"
 #include "client/library/ledger.h"
 #include "client/library/lock_session_pool.h"
 #include "client/library/loss_watchdog.h"
@@ -48,17 +48,14 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
    protected:
     virtual void OnBegin() = 0;
     virtual void OnEnd(const Error* error) = 0;  // Reports the result. `error` is null after Finish.
-    // If this returns true when the operation ends, Core keeps the operation alive. The operation must call Unregister
-    // once its calls have ended.
-    virtual bool has_open_calls() const { return false; }
-    void Unregister();
+    void Unregister();                           // Makes Core drop its reference to the operation.
     // Returns true for cleanup, such as releasing a lock. Shutdown waits for such an operation instead of cancelling
     // it.
     virtual bool blocks_shutdown() const { return false; }
     // Returns true if shutdown must end this operation after the others, because their cleanup depends on it.
     virtual bool ends_last() const { return false; }
     bool ended() const { return ended_; }
-    std::uint64_t remaining_ns() const;  // Time until the deadline. Zero means no deadline.
+    std::uint64_t deadline_ns() const { return deadline_ns_; }  // A time of Reactor::NowNs, or zero for none.
     Core& core() const { return core_; }
     const std::vector<FencingToken>& fences() const { return options_.fences; }
     // Returns a callback for a sub-request. On success the callback runs `action`, and on an error it ends this
@@ -78,7 +75,7 @@ class Client::Core : public std::enable_shared_from_this<Client::Core> {
 
     Core& core_;
     const CallOptions options_;
-    std::optional<std::chrono::steady_clock::time_point> deadline_;
+    std::uint64_t deadline_ns_ = 0;
     boost::asio::steady_timer deadline_timer_;
     std::optional<std::stop_callback<std::function<void()>>> on_stop_;
     bool ended_ = false;

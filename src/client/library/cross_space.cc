@@ -6,10 +6,11 @@
 #include <random>
 #include <utility>
 
+#include "client/cluster_connection.h"
 #include "client/error_reasons.h"
 #include "client/fence_metadata.h"
 #include "client/library/call.h"
-#include "client/library/wire_fields.h"
+#include "client/wire_fields.h"
 #include "txn/sql/names.h"
 
 namespace quorate::client {

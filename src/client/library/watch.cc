@@ -5,8 +5,10 @@
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <utility>
 
+#include "client/cluster_call.h"
 #include "client/error_reasons.h"
 #include "client/library/wire.h"
 #include "client/paths.h"
@@ -30,34 +32,25 @@ bool IsPermanentError(StatusCode code) {
   }
 }
 
-class RunningWatch final : public Client::Core::Operation,
-                           public net::ClientCallHandler,
-                           public ClusterConnection::Waiter {
+class RunningWatch final : public Client::Core::Operation, private ClusterCall {
  public:
   RunningWatch(Client::Core& core, Watch request, Callback<Changes> on_changes)
       : Operation(core, {.timeout = kNoTimeout}),
+        ClusterCall(core.cluster(), path::kWatch,
+                    {.kind = CallPolicy::Kind::kStream, .idempotent = true, .needs_leader = true}),
         request_(std::move(request)),
         on_changes_(std::make_shared<Callback<Changes>>(std::move(on_changes))) {}
 
  private:
-  void OnBegin() override { StartAttempt(); }
-  void OnConnected() override { StartAttempt(); }
-  void OnAuthFailed(const Status& status) override { End({static_cast<ErrorCode>(status.code()), status.message()}); }
+  void OnBegin() override { Start(); }
+  std::string MakeRequest() override { return Encode(request_); }
 
-  void StartAttempt() {
-    connection_id_ = core().cluster().connection_id();
-    call_ = core().cluster().Start(path::kWatch, Encode(request_), this, 0, true);
-    if (call_ == nullptr) core().cluster().AddWaiter(this);
-  }
-
-  void OnMessage(std::string_view bytes) override {
-    if (ended()) return;
+  void OnStreamMessage(std::string_view bytes) override {
     WatchMessage message;
     if (!Decode(bytes, &message)) return End({ErrorCode::kInternal, "an event cannot be read"});
     if (message.canceled) return OnCanceled(message);
     if (message.created && !FollowHistory(message)) return;
-    core().cluster().ResetBackoff();
-    reauthenticated_ = false;
+    has_new_token_ = false;
     const Changes& changes = message.changes;
     if (!changes.events.empty()) {
       request_.from_revision = changes.events.back().item.mod_revision + 1;
@@ -94,40 +87,36 @@ class RunningWatch final : public Client::Core::Operation,
     const std::string reason =
         message.reason.substr(std::min(message.reason.find("etcdserver: "), message.reason.size()));
     const Status refusal = WithReason(Status(StatusCode::kCancelled, reason));
-    if (!reauthenticated_ && core().cluster().ReauthenticateIfExpired(refusal)) {
-      reauthenticated_ = true;
-      return call_->Cancel();  // OnDone then retries.
+    if (!has_new_token_ && core().cluster().ReauthenticateIfExpired(refusal)) {
+      has_new_token_ = true;
+      Start();
+      return;
     }
     const bool denied = refusal.reason() == Reason::kPermissionDenied;
     End({denied ? ErrorCode::kPermissionDenied : ErrorCode::kCancelled, reason.empty() ? message.reason : reason});
   }
 
-  void OnDone(const net::CallEnd& end) override {
-    call_ = nullptr;
-    if (ended()) return Unregister();
-    ClusterConnection& cluster = core().cluster();
-    const bool reauthenticating = !reauthenticated_ && cluster.ReauthenticateIfExpired(WithReason(end.status));
-    reauthenticated_ = reauthenticated_ || reauthenticating;
-    if (!reauthenticating && IsPermanentError(end.status.code())) return OnAuthFailed(end.status);
-    if (!reauthenticating && end.status.code() != StatusCode::kCancelled) cluster.FailOver(connection_id_);
-    cluster.AddWaiter(this);
+  void OnResult(const net::CallEnd& end, std::optional<std::string>) override {
+    const bool login_failed = !end.has_grpc_status && !end.may_have_run;
+    if (login_failed || IsPermanentError(end.status.code())) {
+      End({static_cast<ErrorCode>(end.status.code()), end.status.message()});
+    } else {
+      LeaveMember();
+      Start();
+    }
   }
 
   void OnEnd(const Error* error) override {
-    core().cluster().RemoveWaiter(this);
-    if (call_ != nullptr) call_->Cancel();
+    Cancel();
     const auto callback = std::exchange(on_changes_, nullptr);
     if (error != nullptr) (*callback)(*error);
   }
-  bool has_open_calls() const override { return call_ != nullptr; }
 
   Watch request_;                                  // from_revision advances to the resume revision.
   std::shared_ptr<Callback<Changes>> on_changes_;  // Null after the watch has ended.
   std::uint64_t cluster_id_ = 0;                   // Zero until a member has reported it, like history_id_.
   std::uint64_t history_id_ = 0;
-  std::uint64_t connection_id_ = 0;
-  net::ClientCall* call_ = nullptr;
-  bool reauthenticated_ = false;
+  bool has_new_token_ = false;
 };
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "import/zookeeper/tree_writer.h"
 
-#include <thread>
 #include <utility>
 
 #include "client/error_reasons.h"
+#include "client/retry.h"
 #include "coord/znode/digest.h"
 #include "toolkit/connection.h"
 
@@ -168,12 +168,9 @@ Status TreeWriter::Send(const v1::ImportZnodesRequest& batch, v1::ImportZnodesRe
 }
 
 Status TreeWriter::RetryUntilTimeout(const std::function<Status()>& call) const {
-  for (const auto start = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kRetryDelay)) {
-    Status status = call();
-    const bool unreachable =
-        status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
-    if (!unreachable || std::chrono::steady_clock::now() - start > timeout_) return status;
-  }
+  return client::Retry({.pause = kRetryDelay, .timeout = timeout_}).Until(call, [](const Status& status) {
+    return status.code() != StatusCode::kUnavailable && status.code() != StatusCode::kDeadlineExceeded;
+  });
 }
 
 }  // namespace quorate::cli::zookeeper

@@ -174,7 +174,8 @@ void GrpcChannel::Close() {
 }
 
 ChannelState GrpcChannel::state() const {
-  return impl_->state;
+  // The calls of a lost connection end before the state changes. Their handlers must see the loss already.
+  return impl_->session != nullptr && impl_->session->closed() ? ChannelState::kClosed : impl_->state;
 }
 
 ClientCall* GrpcChannel::Start(std::string_view path, ClientCallHandler* handler, std::uint64_t timeout_ns,

@@ -37,6 +37,7 @@ class H2ClientSession final : public H2Transport {
                         std::uint64_t timeout_ns, const CallMetadata* metadata);
   void CloseSoon();  // at the end of this turn
   void CloseNow(const std::string& why) { Close(why); }
+  using H2Transport::closed;
   void DropEvents() { events_ = {}; }
 
  private:

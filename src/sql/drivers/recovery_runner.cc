@@ -14,6 +14,7 @@
 
 #include "base/log.h"
 #include "client/ledger/ledger_client.h"
+#include "client/retry.h"
 #include "env/posix/posix_clock.h"
 #include "sql/drivers/space_recoveries.h"
 #include "txn/sql/recovery.h"
@@ -424,6 +425,7 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
   std::optional<txn::Recovery> recovery;
   std::uint64_t last_identify_ms = 0;
   std::uint64_t last_report_ms = 0;
+  const auto is_stopped = [&stop] { return stop.load(); };
   while (!stop) {
     if (name.ends_with(kForAllSpaces) && env::MonotonicMs() >= next_owner_check_ms) {
       if (HasOwnRecovery(store)) return;
@@ -432,7 +434,7 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
     recorder.RecordIfDue();
     run->holds_lock = recovery_lock.AcquireOrRenew();
     if (!run->holds_lock) {
-      std::this_thread::sleep_for(milliseconds(500));
+      client::SleepUnless(is_stopped, milliseconds(500));
       continue;
     }
     if (!recovery || env::MonotonicMs() > last_identify_ms + options.interval_ms) {
@@ -440,7 +442,7 @@ void RecoverLedger(client::EtcdClient& store, const std::string& name, const Dat
       const Result<txn::LedgerIdentity> identity = ledger.Identify();
       if (!identity.ok()) {
         LogWarn(run->log_prefix + "the ledger cannot be read: " + identity.status().message());
-        std::this_thread::sleep_for(std::chrono::seconds(1));
+        client::SleepUnless(is_stopped, std::chrono::seconds(1));
         continue;
       }
       if (!recovery) recovery.emplace(identity->service, identity->restore_revision, names, options);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "client/retry.h"
 #include "quorate/spaces.pb.h"
 #include "txn/sql/ledger.h"
 
@@ -16,11 +17,6 @@ namespace quorate::drivers {
 namespace {
 
 constexpr std::chrono::seconds kSpaceListInterval(5);
-
-void SleepUnless(const std::atomic<bool>& stop, std::chrono::seconds time) {
-  const auto end = std::chrono::steady_clock::now() + time;
-  while (!stop && std::chrono::steady_clock::now() < end) std::this_thread::sleep_for(std::chrono::milliseconds(100));
-}
 
 client::EtcdClient ClientOfSpace(client::StoreAccess store, const std::string& space) {
   for (client::Endpoint& endpoint : store.endpoints) endpoint.space = space;
@@ -95,7 +91,8 @@ class SpaceRecoveries {
     } else if (!space.thread.joinable()) {
       space.thread = std::jthread([this, name, &stop = space.stop] {
         client::EtcdClient client = ClientOfSpace(store_, name);
-        for (; !stop; SleepUnless(stop, kSpaceListInterval)) recover_(name, client, stop);
+        client::Retry retry({.pause = kSpaceListInterval, .stop = [&stop] { return stop.load(); }});
+        for (; !stop; retry.Pause()) recover_(name, client, stop);
       });
     }
   }
@@ -111,7 +108,8 @@ void RecoverSpaces(const client::StoreAccess& store, const RecoverSpace& recover
                    const std::atomic<bool>& active, const std::atomic<bool>& stop) {
   SpaceRecoveries recoveries(store, recover);
   std::string last_error;
-  for (; !stop; SleepUnless(stop, active ? kSpaceListInterval : std::chrono::seconds(1))) {
+  const auto is_stopped = [&stop] { return stop.load(); };
+  for (; !stop; client::SleepUnless(is_stopped, active ? kSpaceListInterval : std::chrono::seconds(1))) {
     if (!active) {
       recoveries.KeepOnly({});
       continue;

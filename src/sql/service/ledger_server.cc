@@ -78,7 +78,7 @@ Status RunLedgerServer(const LedgerServerOptions& options) {
   env::AsioExecutor executor;
   env::OsRandom random;
   net::Reactor reactor(executor.context(), net::Reactor::SystemCalls::kShared);
-  RemoteStore store(reactor, executor, options.store);
+  RemoteStore store(reactor, options.store);
   const frontend::etcd::OpenCall open = [&store](std::string_view path, net::ServerCall& call) {
     return store.Open(path, call);
   };

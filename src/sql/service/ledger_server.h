@@ -18,7 +18,7 @@ namespace quorate::server {
 struct LedgerServerOptions {
   env::HostPort listen;
   env::TlsOptions tls;  // For the `listen` port.
-  std::vector<StoreAddress> store;
+  std::vector<client::Endpoint> store;
   std::vector<std::string> recover_arguments;  // The arguments of `quorate-drivers recover`.
 };
 

@@ -99,7 +99,7 @@ struct RemoteStoreTest : testing::Test {
   net::TestServer servers[2] = {net::TestServer(&members[0]), net::TestServer(&members[1])};
   env::AsioExecutor loop;
   net::Reactor reactor{loop.context()};
-  RemoteStore store{reactor, loop, {{"127.0.0.1", servers[0].port(), {}}, {"127.0.0.1", servers[1].port(), {}}}};
+  RemoteStore store{reactor, {{"127.0.0.1", servers[0].port(), {}}, {"127.0.0.1", servers[1].port(), {}}}};
 };
 
 TEST_F(RemoteStoreTest, ResponsesAndErrorsAreForwardedUnchanged) {

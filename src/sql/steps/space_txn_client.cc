@@ -2,25 +2,18 @@
 
 #include <algorithm>
 #include <chrono>
-#include <thread>
 #include <utility>
 
-#include "base/time_units.h"
 #include "client/error_reasons.h"
+#include "client/retry.h"
 
 namespace quorate::client {
-namespace {
-
-constexpr std::uint64_t kRetryDelayNs = 100 * kMillisecond;
-
-std::uint64_t SteadyNs() {
-  return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
-}
-
-}  // namespace
 
 SpaceTxnClient::SpaceTxnClient(StoreAccess store, std::vector<dtx::Steps::SpaceSteps> spaces, std::uint64_t limit_ms)
-    : store_(std::move(store)), spaces_(std::move(spaces)), deadline_ns_(SteadyNs() + limit_ms * kMillisecond) {}
+    : store_(std::move(store)),
+      client_(store_.endpoints, store_.options),
+      spaces_(std::move(spaces)),
+      deadline_(std::chrono::steady_clock::now() + std::chrono::milliseconds(limit_ms)) {}
 
 Result<v1::RunResponse> SpaceTxnClient::Run(const std::string& id, bool classic) {
   v1::RunRequest request;
@@ -43,9 +36,8 @@ void SpaceTxnClient::Finish(const std::string& id, std::uint32_t attempt) {
   request.set_id(id);
   request.set_attempt(attempt);
   for (const dtx::Steps::SpaceSteps& space : spaces_) request.add_spaces(space.part.space());
-  v1::FinishResponse response;
-  EtcdClient member(store_.endpoints, store_.options);
-  (void)member.Invoke(path::kTransactionsFinish, request, &response, EtcdClient::Effect::kRead);
+  client_.set_timeout_ns(store_.options.timeout_ns);
+  (void)client_.Call<v1::FinishResponse>(path::kTransactionsFinish, request, EtcdClient::Effect::kRead);
 }
 
 Status SpaceTxnClient::AddParts(google::protobuf::RepeatedPtrField<v1::Part>* parts) {
@@ -64,38 +56,38 @@ Result<std::string> SpaceTxnClient::Authenticate(const dtx::Steps::SpaceSteps& s
   request.set_name(space.user);
   request.set_password(space.password);
   etcdserverpb::AuthenticateResponse response;
-  const Status status = RetryAcrossMembers(space.part.space(), {}, [&](EtcdClient& member) {
-    return member.Auth("Authenticate", request, &response, true);
-  });
+  ASSIGN_OR_RETURN(std::vector<Endpoint> members, InSpace(space.part.space(), store_.endpoints));
+  EtcdClient client(std::move(members), {});
+  const Status status =
+      RepeatUntilDeadline(client, [&] { return client.Auth("Authenticate", request, &response, true); });
   if (!status.ok() && status.reason() != Reason::kAuthNotEnabled) return status;
   return response.token();
 }
 
 Result<v1::RunResponse> SpaceTxnClient::Send(std::string_view path, const google::protobuf::MessageLite& request) {
   v1::RunResponse response;
-  const auto call = [&](EtcdClient& member) {
-    Status status = member.Invoke(path, request, &response, EtcdClient::Effect::kWrite);
+  RETURN_IF_ERROR(RepeatUntilDeadline(client_, [&] {
+    Status status = client_.Invoke(path, request, &response, EtcdClient::Effect::kWrite);
     may_have_run_ = may_have_run_ || status.code() == StatusCode::kDeadlineExceeded ||
-                    status.code() == StatusCode::kInternal || member.effect_unknown();
+                    status.code() == StatusCode::kInternal || client_.effect_unknown();
     return status;
-  };
-  RETURN_IF_ERROR(RetryAcrossMembers(store_.endpoints.front().space, store_.options, call));
+  }));
   return response;
 }
 
-Status SpaceTxnClient::RetryAcrossMembers(const std::string& space, ClientOptions options,
-                                          const std::function<Status(EtcdClient&)>& call) {
+Status SpaceTxnClient::RepeatUntilDeadline(EtcdClient& client, const std::function<Status()>& call) const {
+  // An attempt that the deadline cuts short would turn a definite refusal into an unknown outcome.
+  constexpr std::chrono::milliseconds kPause(100), kAttemptMin(1000);
+  const auto remaining = [this] { return std::max(deadline_ - std::chrono::steady_clock::now(), {}); };
+  Retry retry({.pause = kPause, .timeout = remaining() - kAttemptMin});
   for (bool first = true;; first = false) {
-    const std::uint64_t remaining_ns = deadline_ns_ - std::min(deadline_ns_, SteadyNs());
-    options.timeout_ns = std::min(options.timeout_ns, remaining_ns + kRetryDelayNs);
-    ASSIGN_OR_RETURN(std::vector<Endpoint> members, InSpace(space, store_.endpoints));
-    EtcdClient member(std::move(members), options);
-    Status status = call(member);
+    const std::uint64_t remaining_ns = (remaining() + kPause) / std::chrono::nanoseconds(1);
+    client.set_timeout_ns(std::min(store_.options.timeout_ns, remaining_ns));
+    Status status = call();
     const bool retryable = status.code() == StatusCode::kUnavailable || status.code() == StatusCode::kDeadlineExceeded;
-    const bool connect_failed = first && status.reason() == Reason::kConnectFailed;
-    if (!retryable || connect_failed || SteadyNs() + 10 * kRetryDelayNs >= deadline_ns_) return status;
-    std::ranges::rotate(store_.endpoints, store_.endpoints.begin() + 1);
-    std::this_thread::sleep_for(std::chrono::nanoseconds(kRetryDelayNs));
+    const bool has_wrong_address = first && status.reason() == Reason::kConnectFailed;
+    if (!retryable || has_wrong_address || !retry.Pause()) return status;
+    client.FailOver();
   }
 }
 

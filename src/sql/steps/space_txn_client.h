@@ -5,6 +5,7 @@
 // response or the time limit expires. All calls block. Not thread-safe.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -38,12 +39,12 @@ class SpaceTxnClient {
   Status AddParts(google::protobuf::RepeatedPtrField<v1::Part>* parts);
   Result<std::string> Authenticate(const dtx::Steps::SpaceSteps& space);
   Result<v1::RunResponse> Send(std::string_view path, const google::protobuf::MessageLite& request);
-  Status RetryAcrossMembers(const std::string& space, ClientOptions options,
-                            const std::function<Status(EtcdClient&)>& call);
+  Status RepeatUntilDeadline(EtcdClient& client, const std::function<Status()>& call) const;
 
-  StoreAccess store_;  // The first endpoint is the one to try next.
+  const StoreAccess store_;
+  EtcdClient client_;
   const std::vector<dtx::Steps::SpaceSteps> spaces_;
-  const std::uint64_t deadline_ns_;
+  const std::chrono::steady_clock::time_point deadline_;
   bool may_have_run_ = false;
 };
 

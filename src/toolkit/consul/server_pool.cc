@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "base/hash/stable_hash.h"
 #include "base/time_units.h"
+#include "client/retry.h"
 #include "env/posix/text_file.h"
 #include "frontend/consul/input.h"
 #include "toolkit/blocking_http.h"
@@ -62,10 +62,12 @@ Status ServerPool::Open(const ServerPoolArguments& arguments, const std::string&
   arguments_ = arguments;
   token_ = *token;
   node_ = node;
-  servers_ = endpoints_;
-  current_ = servers_[node.empty() ? 0 : StableHash(node) % servers_.size()];  // Spreads agents over the servers.
-  last_answered_ = current_;
-  UseServerList(arguments.last_server_list);
+  // The name of an agent's node spreads the agents over the servers.
+  const bool runs_backwards = !node.empty() && StableHash(node, /*seed=*/1) % 2 == 1;
+  servers_ = client::MemberRotation(
+      WithEndpoints(arguments.last_server_list),
+      {.first = node.empty() ? 0 : StableHash(node) % endpoints_.size(), .backwards = runs_backwards});
+  last_answered_ = servers_.current();
   if (arguments.on_server_list) RequestServerList();
   return Status::Ok();
 }
@@ -82,8 +84,8 @@ void ServerPool::RequestServerList() {
     }
     std::ranges::sort(list, {}, &env::HostPort::ToString);
     if (std::exchange(server_list_, list) != list && !list.empty()) {
-      UseServerList(list);
-      current_ = *std::ranges::find(servers_, list[StableHash(node_) % list.size()], &net::HttpClient::server);
+      const std::vector<Server> all = WithEndpoints(list);
+      servers_.Assign(all, *std::ranges::find(all, list[StableHash(node_) % list.size()], &net::HttpClient::server));
       arguments_.on_server_list(list);
     }
     // While a cluster is starting, its servers do not know each other yet.
@@ -93,21 +95,24 @@ void ServerPool::RequestServerList() {
 
 void ServerPool::AddHint(const env::HostPort& address) {
   constexpr std::size_t kServersMax = 64;
-  if (!server_list_.empty() || std::ranges::count(servers_, address, &net::HttpClient::server) != 0) return;
-  if (servers_.size() >= endpoints_.size() + kServersMax) servers_ = endpoints_;
-  servers_.push_back(std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
+  if (!server_list_.empty() || std::ranges::count(servers_.members(), address, &net::HttpClient::server) != 0) return;
+  std::vector<Server> all = servers_.size() < endpoints_.size() + kServersMax ? servers_.members() : endpoints_;
+  all.push_back(std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
+  servers_.Assign(std::move(all), servers_.current());
   list_timer_.Set(0, [this] { RequestServerList(); });
 }
 
 // The endpoints stay in the pool, because their names may lead to the servers after all known addresses have changed.
-void ServerPool::UseServerList(const std::vector<env::HostPort>& list) {
-  const std::vector<Server> before = std::exchange(servers_, endpoints_);
+std::vector<ServerPool::Server> ServerPool::WithEndpoints(const std::vector<env::HostPort>& list) const {
+  const std::vector<Server>& before = servers_.members();
+  std::vector<Server> all = endpoints_;
   for (const env::HostPort& address : list) {
-    if (std::ranges::find(servers_, address, &net::HttpClient::server) != servers_.end()) continue;
+    if (std::ranges::find(all, address, &net::HttpClient::server) != all.end()) continue;
     const auto known = std::ranges::find(before, address, &net::HttpClient::server);
-    servers_.push_back(known != before.end() ? *known
-                                             : std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
+    all.push_back(known != before.end() ? *known
+                                        : std::make_shared<net::HttpClient>(reactor_, executor_, address, tls_));
   }
+  return all;
 }
 
 ServerRequest ServerPool::MakeGet(const std::string& path) const {
@@ -122,24 +127,23 @@ ServerPool::Id ServerPool::Send(ServerRequest request, net::HttpClient::Done don
   if (!node_.empty()) request.http.headers.emplace_back("x-quorate-node", node_);
   request.http.headers.insert(request.http.headers.begin(), arguments_.headers.begin(), arguments_.headers.end());
   const Id id = ++last_id_;
-  Server server = request.needs_quorum ? current_ : last_answered_;
+  Server server = request.needs_quorum ? servers_.current() : last_answered_;
   SendTo(id, pending_[id] = {std::move(request), std::move(done)}, std::move(server));
   return id;
 }
 
 Result<net::HttpReply> ServerPool::SendAndWait(const ServerRequest& request) {
   constexpr int kTooManyRequests = 429;
-  constexpr std::chrono::milliseconds kLimitPause(100);
-  const std::uint64_t give_up_ns = net::Reactor::NowNs() + kLimitWaitNs;
+  client::Retry retry({.pause = std::chrono::milliseconds(100),
+                       .timeout = std::chrono::nanoseconds(kLimitWaitNs),
+                       .stop = Interrupted});
   for (;;) {
     std::optional<Result<net::HttpReply>> reply;
     Send(request, [&reply](Result<net::HttpReply> result) { reply = std::move(result); });
     while (!reply) executor_.RunUntil([&reply] { return reply.has_value(); }, kSecond);
     const bool is_limited = reply->ok() && (*reply)->status == kTooManyRequests;
-    if (!is_limited || Interrupted() != 0 || net::Reactor::NowNs() >= give_up_ns) return *std::move(reply);
-
-    ReportWaitForLimit();
-    std::this_thread::sleep_for(kLimitPause);
+    if (is_limited) ReportWaitForLimit();
+    if (!is_limited || !retry.Pause()) return *std::move(reply);
   }
 }
 
@@ -161,7 +165,8 @@ void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   if (no_leader || code == StatusCode::kFailedPrecondition || code == StatusCode::kUnavailable) {
     FailOver(pending.server, id);
     const bool safe_to_retry = pending.request.idempotent || code == StatusCode::kFailedPrecondition;
-    if (safe_to_retry && ++pending.failures < servers_.size()) return SendTo(id, pending, NextServer(pending.server));
+    if (safe_to_retry && ++pending.failures < servers_.size())
+      return SendTo(id, pending, servers_.After(pending.server));
     const bool may_have_moved = !no_leader && pending.failures >= servers_.size() && !server_list_.empty();
     if (may_have_moved) {
       server_list_.clear();
@@ -172,22 +177,14 @@ void ServerPool::OnReply(Id id, Result<net::HttpReply> reply) {
   pending_.extract(id).mapped().done(std::move(reply));
 }
 
-// For half of the agents the ring runs backwards, so the agents of a dead server do not all move to the same one.
-ServerPool::Server ServerPool::NextServer(const Server& server) const {
-  const auto position = static_cast<std::size_t>(std::ranges::find(servers_, server) - servers_.begin());
-  if (position == servers_.size()) return servers_.front();
-  const bool runs_backwards = !node_.empty() && StableHash(node_, /*seed=*/1) % 2 == 1;
-  return servers_[(position + (runs_backwards ? servers_.size() - 1 : 1)) % servers_.size()];
-}
-
 void ServerPool::FailOver(const Server& server, Id cause) {
   server->CloseIdle();
-  if (server != current_) return;
-  current_ = NextServer(server);
+  if (server != servers_.current()) return;
+  servers_.FailOver();  // The pause does not apply, because a request fails after one round.
   for (auto& [id, pending] : pending_) {
     if (id == cause || pending.server != server || !pending.request.idempotent || !pending.request.needs_quorum)
       continue;
-    if (++pending.failures < servers_.size()) SendTo(id, pending, current_);
+    if (++pending.failures < servers_.size()) SendTo(id, pending, servers_.current());
   }
 }
 

@@ -17,6 +17,7 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
+#include "client/member_rotation.h"
 #include "env/posix/asio_executor.h"
 #include "env/scoped_timer.h"
 #include "net/client/http_client.h"
@@ -95,17 +96,17 @@ class ServerPool {
   void SendTo(Id id, PendingRequest& pending, Server server);
   void OnReply(Id id, Result<net::HttpReply> reply);
   void FailOver(const Server& server, Id cause);
-  Server NextServer(const Server& server) const;
   void RequestServerList();
-  void UseServerList(const std::vector<env::HostPort>& list);
+  std::vector<Server> WithEndpoints(const std::vector<env::HostPort>& list) const;
 
   env::AsioExecutor& executor_;
   net::Reactor& reactor_;
   ServerPoolArguments arguments_;
   std::string token_, node_;
   std::shared_ptr<env::TlsContext> tls_;  // For the servers that are not among the endpoints.
-  std::vector<Server> endpoints_, servers_;
-  Server current_, last_answered_;
+  std::vector<Server> endpoints_;
+  client::MemberRotation<Server> servers_;
+  Server last_answered_;
   std::vector<env::HostPort> server_list_;
   std::map<Id, PendingRequest> pending_;
   Id last_id_ = 0;

@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "cli/admin/doctor/gather.h"
 #include "cli/admin/doctor/print.h"
 #include "cli/common/connection_flags.h"
+#include "client/retry.h"
 #include "env/posix/posix_clock.h"
 #include "monitor/health/host_probes.h"
 #include "node/config/zoo_cfg.h"
@@ -144,11 +146,9 @@ int RunDoctor(const DoctorArguments& arguments) {
     }
     options.ignored_checks.emplace_back(check);
   }
+  client::Retry retry({.pause = std::chrono::seconds(1), .attempts_max = 2});
   Result<Facts> facts = GatherFacts(arguments);
-  if (facts.ok() && ElectionMayBeInProgress(*facts)) {
-    ::sleep(1);
-    facts = GatherFacts(arguments);
-  }
+  while (facts.ok() && ElectionMayBeInProgress(*facts) && retry.Pause()) facts = GatherFacts(arguments);
   if (!facts.ok()) return FailToRun("doctor", facts.status().message());
   Diagnosis diagnosis = DiagnoseFacts(*facts, options);
   NameLargestPrefixes(*facts, &diagnosis.findings);

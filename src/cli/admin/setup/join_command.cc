@@ -5,13 +5,13 @@
 #include <boost/asio/ip/udp.hpp>
 #include <chrono>
 #include <memory>
-#include <thread>
 
 #include "base/quantities.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/setup/credentials_client.h"
 #include "cli/admin/setup/join_token.h"
 #include "cli/admin/setup/node_setup.h"
+#include "client/retry.h"
 #include "env/posix/listed_keys.h"
 #include "node/credentials/key_file.h"
 #include "toolkit/output.h"
@@ -122,12 +122,8 @@ Result<etcdserverpb::MemberListResponse> ListMembersAt(const std::string& endpoi
 
 // A node with much data to fetch goes on by itself after this has given up.
 bool AwaitCatchUp(const std::string& own_address, const NodeSetup& setup) {
-  const auto deadline = std::chrono::steady_clock::now() + kCatchUpWaitMax;
-  while (!ListMembersAt(own_address, /*is_linearizable=*/true, setup).ok()) {
-    if (std::chrono::steady_clock::now() >= deadline) return false;
-    std::this_thread::sleep_for(kCatchUpPollInterval);
-  }
-  return true;
+  client::Retry retry({.pause = kCatchUpPollInterval, .timeout = kCatchUpWaitMax});
+  return retry.Until([&] { return ListMembersAt(own_address, /*is_linearizable=*/true, setup).ok(); });
 }
 
 Status ReportProgress(const JoinToken& token, const server::ServeFlags& node, bool is_running, const NodeSetup& setup) {

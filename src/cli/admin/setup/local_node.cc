@@ -9,11 +9,11 @@
 #include <csignal>
 #include <cstring>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include "base/quantities.h"
 #include "cli/common/string_pointers.h"
+#include "client/retry.h"
 #include "env/posix/pem_file.h"
 #include "node/process/child_process.h"
 #include "node/process/parent_exit.h"
@@ -96,11 +96,8 @@ Status LocalNode::Spawn(std::vector<std::string> command, std::optional<Account>
 
 // There is no deadline, because a restored keyspace can take long to open.
 Status LocalNode::AwaitSocket(const std::string& data_dir) {
-  while (!IsRunning(data_dir)) {
-    if (::waitpid(pid_, nullptr, WNOHANG) == 0) {
-      std::this_thread::sleep_for(kSocketPollInterval);
-      continue;
-    }
+  for (client::Retry retry({.pause = kSocketPollInterval}); !IsRunning(data_dir); retry.Pause()) {
+    if (::waitpid(pid_, nullptr, WNOHANG) == 0) continue;
     pid_ = 0;
     const Result<std::string> log = env::ReadWholeFile("/proc/self/fd/" + std::to_string(::fileno(log_.get())));
     const std::string_view lines = log.ok() ? Trim(*log) : "";

@@ -10,7 +10,6 @@
 #include <span>
 #include <string_view>
 #include <system_error>
-#include <thread>
 #include <utility>
 
 #include "backup/restore/backup_identity.h"
@@ -19,6 +18,7 @@
 #include "base/time_units.h"
 #include "cli/admin/snapshot/backup_program.h"
 #include "cli/common/incoming_file.h"
+#include "client/retry.h"
 #include "coord/space/rows.h"
 #include "env/posix/asio_executor.h"
 #include "env/posix/posix_clock.h"
@@ -57,7 +57,7 @@ void RemoveAbandonedFiles(const std::string& folder) {
 Result<std::unique_ptr<TemporaryFile>> ReserveBackupName(const std::string& folder) {
   env::AsioExecutor executor;
   ASSIGN_OR_RETURN(const std::unique_ptr<env::PosixDisk> disk, env::PosixDisk::Open(folder, executor));
-  for (; Interrupted() == 0; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+  for (client::Retry retry({.pause = std::chrono::milliseconds(100)}); Interrupted() == 0; retry.Pause()) {
     std::string time = FormatTime(env::PosixClock().WallNs());
     std::erase_if(time, [](char c) { return c == '-' || c == ':'; });  // Some file systems do not allow colons.
     const std::string name = "quorate-" + time + ".snap";
@@ -250,11 +250,6 @@ int SaveUnderNewName(const BackupPlan& plan, const std::function<int(const std::
   return plan.program.empty() ? save(*file) : SaveThroughProgram(plan, name, save, confirm);
 }
 
-void SleepUntil(std::chrono::steady_clock::time_point end) {
-  while (Interrupted() == 0 && std::chrono::steady_clock::now() < end)
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-}
-
 // A backup from the future delays the next one by one interval at most.
 std::chrono::nanoseconds TimeUntilNextBackup(const BackupPlan& plan) {
   const Result<std::vector<server::BackupFile>> files = server::ListBackupFiles(plan.folder);
@@ -270,7 +265,7 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
   CatchInterrupts();
   if (plan.node_process != 0) {
     if (!server::SignalOnParentExit(plan.node_process, SIGKILL)) return kExitGood;
-    SleepUntil(std::chrono::steady_clock::now() + TimeUntilNextBackup(plan));
+    client::SleepUnless(Interrupted, TimeUntilNextBackup(plan));
   }
 
   const std::chrono::seconds interval(plan.interval_seconds);
@@ -281,9 +276,8 @@ int SaveBackups(const BackupPlan& plan, const std::function<int(const std::strin
     const int exit = saved == kExitGood ? RemoveOldBackups(plan, file) : saved;
     std::fflush(stdout);
     if (plan.interval_seconds == 0) return exit;
-    const auto next = saved == kExitGood ? start + interval
-                                         : std::chrono::steady_clock::now() + std::min(interval, kBackupRetryDelay);
-    SleepUntil(next);
+    const auto elapsed = std::chrono::steady_clock::now() - start;
+    client::SleepUnless(Interrupted, saved == kExitGood ? interval - elapsed : std::min(interval, kBackupRetryDelay));
   }
   return kExitGood;
 }

@@ -3,9 +3,9 @@
 #include <csignal>
 #include <filesystem>
 #include <string_view>
-#include <thread>
 
 #include "cli/common/subprocess.h"
+#include "client/retry.h"
 #include "toolkit/interrupt.h"
 
 namespace quorate::cli {
@@ -34,12 +34,9 @@ std::string ExpandPlaceholders(std::string_view word, const std::string& file) {
 
 // Returns false if the time passes, or another interrupt arrives, before the process ends.
 bool AwaitExit(Subprocess& process, std::chrono::seconds timeout, int earlier_interrupts) {
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
-  while (!process.Ended()) {
-    if (Interruptions() != earlier_interrupts || std::chrono::steady_clock::now() >= deadline) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  }
-  return true;
+  const auto is_interrupted = [earlier_interrupts] { return Interruptions() != earlier_interrupts; };
+  client::Retry retry({.pause = std::chrono::milliseconds(20), .timeout = timeout, .stop = is_interrupted});
+  return retry.Until([&process] { return static_cast<bool>(process.Ended()); });
 }
 
 }  // namespace

@@ -3,12 +3,12 @@
 #include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 
 #include "base/reason.h"
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/space_print.h"
 #include "cli/admin/space/spaces_client.h"
+#include "client/retry.h"
 
 namespace quorate::cli::space {
 namespace {
@@ -19,7 +19,8 @@ constexpr int kTransferRefusalsMax = 30;
 
 Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
   v1::SpaceResponse response;
-  for (int refusals = 0;; std::this_thread::sleep_for(kMovePollInterval)) {
+  client::Retry retry({.pause = kMovePollInterval});
+  for (int refusals = 0;; retry.Pause()) {
     Status begin_status = spaces.Write("Move", move, &response);
     // A node that has just started may not have reported all of its links yet.
     if (begin_status.reason() == Reason::kBadTransferee && ++refusals < kTransferRefusalsMax) continue;
@@ -31,7 +32,8 @@ Status BeginMove(const v1::SpaceMove& move, SpacesClient& spaces) {
 // Waits until the move has finished. There is no overall deadline, because a large replica can take long. Fails after
 // kStalledPollsMax consecutive polls in which the space is not moving or the target is unreachable or broken.
 Status AwaitMove(const v1::SpaceMove& move, SpacesClient& spaces) {
-  for (int stalled_polls = 0; stalled_polls < kStalledPollsMax; std::this_thread::sleep_for(kMovePollInterval)) {
+  client::Retry retry({.pause = kMovePollInterval});
+  for (int stalled_polls = 0; stalled_polls < kStalledPollsMax; retry.Pause()) {
     ASSIGN_OR_RETURN(const v1::SpaceInfo space, spaces.Describe(move.name()));
     const auto target = std::find_if(space.copies().begin(), space.copies().end(),
                                      [&](const auto& replica) { return replica.node() == move.to(); });

@@ -4,10 +4,10 @@
 #include <chrono>
 #include <cstdio>
 #include <memory>
-#include <thread>
 #include <utility>
 
 #include "cli/common/connection_flags.h"
+#include "client/retry.h"
 #include "coord/space/errors.h"
 #include "coord/space/types.h"
 #include "env/posix/pem_file.h"
@@ -84,14 +84,10 @@ Result<v1::ListSpacesResponse> SpacesClient::List() {
 }
 
 bool SpacesClient::WaitForDeletion(const std::string& name, std::uint64_t id) {
-  constexpr int kPollsMax = 200;
-  for (int poll = 0; poll < kPollsMax; ++poll) {
-    const Result<v1::SpaceInfo> space = Describe(name);
-    if (!space.ok()) return space.status().code() == StatusCode::kNotFound;
-    if (space->id() != id) return true;
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
-  return false;
+  const auto is_settled = [id](const Result<v1::SpaceInfo>& found) { return !found.ok() || found->id() != id; };
+  client::Retry retry({.pause = std::chrono::milliseconds(50), .attempts_max = 200});
+  const Result<v1::SpaceInfo> space = retry.Until([&] { return Describe(name); }, is_settled);
+  return space.ok() ? space->id() != id : space.status().code() == StatusCode::kNotFound;
 }
 
 Status SpacesClient::Print(const google::protobuf::Message& message, const std::string& text) const {

@@ -9,7 +9,6 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
-#include <thread>
 
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -20,6 +19,7 @@
 #include "cli/admin/space/space_command.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/rebuild_output.h"
+#include "client/retry.h"
 #include "env/posix/host_port.h"
 #include "env/posix/posix_clock.h"
 #include "toolkit/blocking_http.h"
@@ -91,11 +91,12 @@ bool SeemsToHaveExited(const client::Endpoint& endpoint, const Status& last_call
 Result<v1::StandbyStatus> AwaitPromotion(const std::string& node, SpacesClient& client) {
   constexpr std::chrono::seconds kNoticeInterval(15);
   bool seems_gone = false;
-  for (auto notice_at = std::chrono::steady_clock::now() + kNoticeInterval;;) {
-    std::this_thread::sleep_for(kPromotionPollInterval);
+  client::Retry retry({.pause = kPromotionPollInterval});
+  for (std::chrono::seconds notice_at = kNoticeInterval;;) {
+    retry.Pause();
     Result<v1::StandbyStatus> status = DescribeStandby(client);
     if (status.ok() && status->node() == node && !status->promoting()) return status;
-    if (std::chrono::steady_clock::now() < notice_at) continue;
+    if (retry.elapsed() < notice_at) continue;
     notice_at += kNoticeInterval;
     const bool seemed_gone = std::exchange(seems_gone, SeemsToHaveExited(client.client().current(), status.status()));
     if (seemed_gone && seems_gone)

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <filesystem>
 #include <map>
-#include <thread>
 #include <utility>
 
 #include "backup/restore/backup_identity.h"
@@ -13,6 +12,7 @@
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/incoming_file.h"
 #include "client/error_reasons.h"
+#include "client/retry.h"
 #include "toolkit/connection.h"
 #include "toolkit/interrupt.h"
 
@@ -36,14 +36,12 @@ bool IsSpaceGone(SpacesClient& spaces, std::uint64_t id) {
 }
 
 Result<v1::SpaceInfo> WaitForReplicas(SpacesClient& spaces, const std::string& name, std::uint64_t id) {
-  using std::chrono::steady_clock;
   constexpr std::chrono::seconds kServingTimeout(120), kReplicationTimeout(30);
-  const auto start = steady_clock::now();
   server::ProgressStep step("Waiting for the replicas of space " + name);
-  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {
+  for (client::Retry retry({.pause = std::chrono::milliseconds(50)});; retry.Pause()) {
     step.Advance(0);
     Result<v1::SpaceInfo> current = spaces.Describe(name);
-    const auto waited = steady_clock::now() - start;
+    const auto waited = retry.elapsed();
     if (current.ok() && current->id() == id && current->state() != "restoring" && !current->leader().empty()) {
       if (current->state() == "serving" || waited > kReplicationTimeout) return current;
       if (current->state() != "degraded") continue;
@@ -115,12 +113,12 @@ Status Download(client::EtcdClient& client, const v1::BackupParts& parts, const 
 
 // Retries, because replicas can move, leaders can change and spaces can be deleted during the download.
 Result<v1::BackupParts> SaveSpaces(client::EtcdClient& client, const v1::PinRequest& request, const std::string& path) {
-  for (int attempts = 4;; std::this_thread::sleep_for(std::chrono::milliseconds(500))) {
+  for (client::Retry retry({.pause = std::chrono::milliseconds(500), .attempts_max = 4});;) {
     v1::BackupParts parts;
     Status status = CallBackupsService(client, "Pin", request, &parts);
     if (status.ok()) status = Download(client, parts, path);
     if (status.ok()) return parts;
-    if ((status.code() != StatusCode::kAborted && !IsAway(status)) || --attempts == 0) return status;
+    if ((status.code() != StatusCode::kAborted && !IsAway(status)) || !retry.Pause()) return status;
   }
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -11,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/admin/commands.h"
 #include "cli/admin/space/spaces_client.h"
+#include "client/retry.h"
 #include "monitor/health/finding.h"
 #include "quorate/traffic.pb.h"
 #include "toolkit/output.h"
@@ -98,9 +100,10 @@ Status ShowTop(const TopArguments& arguments, space::SpacesClient& client) {
   RETURN_IF_ERROR(client.CallTraffic(arguments.storage ? "Storage" : "Top", arguments.request, &top));
   if (arguments.storage) return client.Print(top, StorageText(top));
   if (arguments.once || client.json() || ::isatty(STDOUT_FILENO) == 0) return client.Print(top, TopText(top));
+  client::Retry refresh({.pause = std::chrono::seconds(1)});
   for (Status refreshed;; refreshed = client.CallTraffic("Top", arguments.request, &top)) {
     RETURN_IF_ERROR(client.Print(top, clear_screen + (refreshed.ok() ? TopText(top) : Printable(refreshed.message()))));
-    ::sleep(1);
+    refresh.Pause();
   }
 }
 

@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "base/quantities.h"
@@ -17,6 +16,7 @@
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
 #include "client/error_reasons.h"
+#include "client/retry.h"
 #include "env/posix/posix_clock.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -36,7 +36,8 @@ struct UpgradeArguments : ConnectionArguments {
 // Polls until all members are healthy or --wait expires. `restarting` counts as unhealthy until its incarnation
 // changes, because the restart command may return before the member has even stopped.
 Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(arguments.wait_seconds);
+  client::Retry retry(
+      {.pause = std::chrono::milliseconds(200), .timeout = std::chrono::duration<double>(arguments.wait_seconds)});
   for (;;) {
     Result<Rollout> rollout = FetchRollout(arguments);
     if (rollout.ok() && restarting != nullptr) {
@@ -47,10 +48,7 @@ Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollou
     }
     const StatusCode code = rollout.status().code();
     const bool permanent_error = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
-    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error ||
-        std::chrono::steady_clock::now() >= deadline)
-      return rollout;
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error || !retry.Pause()) return rollout;
   }
 }
 

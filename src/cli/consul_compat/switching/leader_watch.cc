@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/quantities.h"
+#include "client/retry.h"
 #include "frontend/consul/input.h"
 #include "toolkit/blocking_http.h"
 
@@ -59,8 +60,8 @@ std::vector<std::string> LeaderWatch::FindStoppedServers() const {
 }
 
 void LeaderWatch::Run(const std::stop_token& stop) {
-  constexpr auto kInterval = std::chrono::milliseconds(100);
-  for (ConsulLeadership last; !stop.stop_requested(); std::this_thread::sleep_for(kInterval)) {
+  client::Retry poll({.pause = std::chrono::milliseconds(100)});
+  for (ConsulLeadership last; !stop.stop_requested(); poll.Pause()) {
     const std::vector<std::string> stopped = FindStoppedServers();
     if (last_term_ == 0 && !stopped.empty()) last = ReadLeadership(consul_);
     last_term_ = LacksQuorum(last.voters, stopped) ? last.term : 0;

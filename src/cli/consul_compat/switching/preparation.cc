@@ -15,6 +15,7 @@
 #include "agent/server/run_agent.h"
 #include "cli/consul_compat/switching/hand_over.h"
 #include "cli/consul_compat/switching/leader_watch.h"
+#include "client/retry.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "frontend/consul/text_util.h"
@@ -188,6 +189,10 @@ class Preparation {
     return Status::Unavailable("the prepared members have no quorum. Run `consul prepare` again on all servers");
   }
 
+  void PauseUnlessStopped(std::chrono::milliseconds pause) const {
+    client::SleepUnless([this] { return context_.stop.stop_requested(); }, pause);
+  }
+
   void FollowConsul() {
     const std::string files = others_.empty() ? DescribeRaftFiles(context_.config.data_dir) : "";
     const ConsulLeadership leadership = ReadLeadership(context_.cluster.local);
@@ -196,7 +201,10 @@ class Preparation {
     if (leadership.term != copied_term_ && !has_outlasted) copied_term_ = 0;
     if (copied_term_ == 0 && leadership.term != 0 && context_.finder.self().has_leader) CopyAll(leadership.term);
     SetPhase(copied_term_ == 0 ? Phase::kIdle : Phase::kCopying);
-    if (copied_term_ == 0 || leadership.term == 0) return std::this_thread::sleep_for(kIdleStep);
+    if (copied_term_ == 0 || leadership.term == 0) {
+      PauseUnlessStopped(kIdleStep);
+      return;
+    }
 
     import_->SyncChanges();
     if (++steps_ % kStepsBetweenChecks == 0 && watch_.last_term() == 0 && !import_->CheckNothingIsDropped().ok())
@@ -223,7 +231,7 @@ class Preparation {
 
     SetPhase(Phase::kIdle);
     Print("Not ready: " + copied.message() + ".");
-    std::this_thread::sleep_for(1s);
+    PauseUnlessStopped(1s);
   }
 
   void PrintAdvice() {
@@ -293,9 +301,10 @@ class Preparation {
   }
 
   void KillConsul() const {
+    client::Retry retry({.pause = kPreparationStep});
     while (const std::optional<pid_t> consul = FindConsulServer(context_.config.data_dir)) {
       ::kill(*consul, SIGKILL);
-      std::this_thread::sleep_for(kPreparationStep);
+      retry.Pause();
     }
   }
 

@@ -20,6 +20,7 @@
 #include "cli/consul_compat/switching/hand_over.h"
 #include "cli/consul_compat/switching/local_consul.h"
 #include "cli/consul_compat/switching/server_probe.h"
+#include "client/retry.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_disk.h"
 #include "node/directory/data_archive.h"
@@ -216,7 +217,7 @@ class Supervisor {
       ASSIGN_OR_RETURN(const std::unique_ptr<PresenceLock> waiting, PresenceLock::Acquire(PathOf(kWaitingLock)));
       LogInfo("this server is prepared, and waits for the others to stop Consul");
       ReadinessNotifier().NotifyOnce();  // The operator may restart the next server only after this one is ready.
-      while (IsBeingPrepared()) std::this_thread::sleep_for(kPreparationPollInterval);
+      client::Retry({.pause = kPreparationPollInterval}).Until([this] { return !IsBeingPrepared(); });
     }
     std::error_code ignored;
     if (!IsBeingPrepared()) std::filesystem::remove_all(PathOf(kPreparedFolder), ignored);
