@@ -181,6 +181,9 @@ Result<std::map<std::string, mvccpb::KeyValue>> Importer::Here(const KeyInterval
 }
 
 Status Importer::CopyPage(const RangeResponse& page, const std::map<std::string, mvccpb::KeyValue>& here) {
+  std::vector<std::int64_t> leases;
+  for (const mvccpb::KeyValue& kv : page.kvs()) leases.push_back(kv.lease());
+  RETURN_IF_ERROR(leases_.CopyEach(std::move(leases)));
   for (const mvccpb::KeyValue& kv : page.kvs()) {
     if (kv.lease() != 0) {
       const Result<bool> lives = leases_.Copy(kv.lease());

@@ -8,7 +8,9 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "import/pages.h"
@@ -23,7 +25,8 @@ class LeaseCopies {
 
   // True when the lease lives at both sides then; false when it has ended at the source.
   Result<bool> Copy(std::int64_t lease);
-  Status CopyAll();  // also those without keys
+  Status CopyAll();                                // also those without keys
+  Status CopyEach(std::vector<std::int64_t> ids);  // Makes a later Copy of these leases free.
   // Forgets that the lease was copied, and copies it again.
   Status CopyAgain(std::int64_t lease);
   Status Renew();
@@ -40,8 +43,12 @@ class LeaseCopies {
     std::chrono::steady_clock::time_point look_again;
   };
 
-  Result<etcdserverpb::LeaseTimeToLiveResponse> ReadOriginal(std::int64_t lease);  // The TTL is -1 if it has ended.
-  Result<std::int64_t> RemainingSeconds(std::int64_t lease);
+  // These take at most EtcdClient::kPipelineDepth leases, and send the requests of each step in one round trip.
+  Status CopySome(std::span<const std::int64_t> ids);
+  Status RenewSome(std::span<const std::int64_t> ids);
+  Status EndSome(std::span<const std::int64_t> ids);
+  Status RenewCopies(std::span<const std::int64_t> ids);
+  Result<std::vector<etcdserverpb::LeaseTimeToLiveResponse>> ReadOriginals(std::span<const std::int64_t> ids);
   void Note(std::int64_t lease, std::int64_t ttl_seconds);
 
   client::EtcdClient& from_;

@@ -26,6 +26,11 @@ struct Item {
   bool is_claim = false;     // Its value is like that of a periodic job's claim. Only List sets it.
 };
 
+struct KeyVersion {
+  std::string key;
+  Revision revision = 0;
+};
+
 enum class Decision : std::uint8_t {
   // The writes.
   kRestore,
@@ -73,9 +78,9 @@ class DataModel {
   // Passes each selected key to `plan`, with its state in the model's source, in the order in which the keys can be
   // written.
   virtual Status Compare(Plan* plan) = 0;
-  // Returns a key as it was at a revision after the source's, or nullopt if the model cannot bring that state back.
-  virtual Result<std::optional<Item>> ReadAt(const std::string& /*key*/, Revision /*revision*/) {
-    return std::optional<Item>();
+  // Returns each key as it was at a revision after the source's, or nullopt if the model cannot bring that state back.
+  virtual Result<std::vector<std::optional<Item>>> ReadAt(std::span<const KeyVersion> keys) {
+    return std::vector<std::optional<Item>>(keys.size());
   }
   // Returns the selected keys as they all were at one recent moment, sorted. It needs no source.
   virtual Result<std::vector<Item>> List() = 0;

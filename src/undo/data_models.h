@@ -3,7 +3,10 @@
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "client/etcd_client.h"
 #include "coord/machine.h"
@@ -23,5 +26,7 @@ Result<std::unique_ptr<DataModel>> OpenConsulKeys(const Options& options, const 
 
 // Selects the keys of `options`.
 etcdserverpb::RangeRequest RangeOf(const Options& options, Revision revision);
+// Reads etcd's keys in one round trip. A key that did not exist at its revision is nullopt.
+std::vector<Result<std::optional<Item>>> ReadVersions(client::EtcdClient& client, std::span<const KeyVersion> keys);
 
 }  // namespace quorate::cli::undo

@@ -138,6 +138,7 @@ class EtcdKeys final : public DataModel {
       if (now != nullptr) new_keys.Advance();
     }
     RETURN_IF_ERROR(AddDeletedKeys(plan));
+    FindFirstMark();
     WarnAboutYoungerKeys(plan);
     if (first_mark_ != kNoEnd) {
       plan->Warn(
@@ -150,11 +151,16 @@ class EtcdKeys final : public DataModel {
     return Status::Ok();
   }
 
-  Result<std::optional<Item>> ReadAt(const std::string& key, Revision revision) override {
-    if (backup_ != nullptr || key.starts_with(txn::kLedgerPrefix)) return std::optional<Item>();
-    ASSIGN_OR_RETURN(const RangeResponse found, client_.Range(RangeOf({.key = key}, revision)));
-    if (found.kvs().empty() || IsTerminatingKubernetesObject(found.kvs(0).value())) return std::optional<Item>();
-    return std::optional(ItemOf(found.kvs(0)));
+  Result<std::vector<std::optional<Item>>> ReadAt(std::span<const KeyVersion> keys) override {
+    std::vector<std::optional<Item>> items(keys.size());
+    if (backup_ != nullptr) return items;
+    std::vector<Result<std::optional<Item>>> found = ReadVersions(client_, keys);
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      if (keys[i].key.starts_with(txn::kLedgerPrefix)) continue;
+      ASSIGN_OR_RETURN(std::optional<Item> item, std::move(found[i]));
+      if (item && !IsTerminatingKubernetesObject(item->value.value_or(""))) items[i] = std::move(item);
+    }
+    return items;
   }
 
   Result<std::vector<Status>> Write(std::span<const Step> steps) override {
@@ -241,23 +247,74 @@ class EtcdKeys final : public DataModel {
 
     plan->Skip(item.key);
     plan->Note(Decision::kTerminating, item.key);
-    if (backup_ != nullptr) return Status::Ok();
-    const Result<Revision> marked_at = GoBackBeforeDeletionMark(&item, 0);
-    if (marked_at.ok() && *marked_at > 1) first_mark_ = std::min(first_mark_, *marked_at);
+    if (backup_ == nullptr) marked_.push_back(std::move(item));
+    if (marked_.size() == client::EtcdClient::kPipelineDepth) FindFirstMark();
     return Status::Ok();
   }
 
-  // Kubernetes marks an object some time before it deletes it. This replaces `item` with its last version that has no
-  // mark, but does not go back beyond revision `floor`. Returns the revision of the oldest mark that it has passed.
-  Result<Revision> GoBackBeforeDeletionMark(Item* item, Revision floor) {
-    Revision marked_at = 0;
-    while (item->mod_revision > floor && IsTerminatingKubernetesObject(item->value.value_or(""))) {
-      marked_at = item->mod_revision;
-      ASSIGN_OR_RETURN(const RangeResponse earlier, client_.Range(RangeOf({.key = item->key}, marked_at - 1)));
-      if (earlier.kvs().empty()) break;
-      *item = ItemOf(earlier.kvs(0));
+  // It serves only for advice, so a key whose earlier versions cannot be read does not count.
+  void FindFirstMark() {
+    std::vector<Item*> items;
+    items.reserve(marked_.size());
+    for (Item& item : marked_) items.push_back(&item);
+    static_cast<void>(GoBackBeforeDeletionMarks(std::move(items), 0, &first_mark_));
+    marked_.clear();
+  }
+
+  // Kubernetes marks an object some time before it deletes it. This replaces each item with its last version that has
+  // no mark, but does not go back beyond revision `floor`. It lowers `oldest_mark` to the oldest mark that it has
+  // passed.
+  Status GoBackBeforeDeletionMarks(std::vector<Item*> items, Revision floor, Revision* oldest_mark) {
+    const auto is_done = [floor](const Item* item) {
+      return item->mod_revision <= floor || !IsTerminatingKubernetesObject(item->value.value_or(""));
+    };
+    Status failure;
+    for (std::erase_if(items, is_done); !items.empty();) {
+      std::vector<KeyVersion> wanted;
+      wanted.reserve(items.size());
+      for (const Item* item : items) wanted.push_back({item->key, item->mod_revision - 1});
+      std::vector<Result<std::optional<Item>>> earlier = ReadVersions(client_, wanted);
+
+      std::vector<Item*> still_marked;
+      for (std::size_t i = 0; i < items.size(); ++i) {
+        if (!earlier[i].ok()) {
+          failure = earlier[i].status();
+          continue;
+        }
+        std::optional<Item>& item = *earlier[i];
+        if (item) *items[i] = *std::move(item);
+        if (items[i]->mod_revision <= wanted[i].revision && !is_done(items[i])) {
+          still_marked.push_back(items[i]);
+        } else if (wanted[i].revision > 0) {
+          *oldest_mark = std::min(*oldest_mark, wanted[i].revision + 1);
+        }
+      }
+      items = std::move(still_marked);
     }
-    return marked_at;
+    return failure;
+  }
+
+  // Returns an item for each of `deleted_`, with the content to restore.
+  Result<std::vector<Item>> ReadLastValues() {
+    std::vector<Item> items;
+    items.reserve(deleted_.size());  // Keeps the pointers below valid.
+    std::vector<Item*> rewritten;
+    std::vector<KeyVersion> wanted;
+    for (const DeletedKey& key : deleted_) {
+      Item& item = items.emplace_back(ItemOf(key.kv));
+      if (!key.was_rewritten || !restores_last_values()) continue;
+      rewritten.push_back(&item);
+      wanted.push_back({item.key, key.alive});
+    }
+
+    std::vector<Result<std::optional<Item>>> found = ReadVersions(client_, wanted);
+    for (std::size_t i = 0; i < found.size(); ++i) {
+      ASSIGN_OR_RETURN(std::optional<Item> last, std::move(found[i]));
+      if (last) *rewritten[i] = *std::move(last);
+    }
+    Revision unused = 0;
+    RETURN_IF_ERROR(GoBackBeforeDeletionMarks(std::move(rewritten), revision_, &unused));
+    return items;
   }
 
   // Finds the value that each key had just before its deletion. etcd cannot tell when a key was deleted, so this
@@ -278,22 +335,19 @@ class EtcdKeys final : public DataModel {
         RETURN_IF_ERROR(probed);
       }
     }
-    for (const DeletedKey& key : std::exchange(deleted_, {})) {
-      last_deletion_ = key.gone;
-      if (key.gone <= options_.until) latest_deletion_ = std::max(latest_deletion_, key.gone);
-      Item item = ItemOf(key.kv);
-      if (key.was_rewritten && restores_last_values()) {
-        ASSIGN_OR_RETURN(const RangeResponse last, client_.Range(RangeOf({.key = item.key}, key.alive)));
-        if (!last.kvs().empty()) item = ItemOf(last.kvs(0));
-        RETURN_IF_ERROR(GoBackBeforeDeletionMark(&item, revision_).status());
-      }
-      item.deleted_at = key.gone;
+    ASSIGN_OR_RETURN(std::vector<Item> items, ReadLastValues());
+    for (std::size_t i = 0; i < items.size(); ++i) {
+      Item& item = items[i];
+      item.deleted_at = deleted_[i].gone;
+      last_deletion_ = item.deleted_at;
+      if (item.deleted_at <= options_.until) latest_deletion_ = std::max(latest_deletion_, item.deleted_at);
       if (item.mod_revision > revision_ && plan->WouldRestore(item)) {
         plan->Warn(
             "Some keys were written again before their deletion, and get that last value. See --original-values.");
       }
       RETURN_IF_ERROR(AddDeletedKey(std::move(item), plan));
     }
+    deleted_.clear();
     deleted_bytes_ = 0;
     return Status::Ok();
   }
@@ -347,6 +401,7 @@ class EtcdKeys final : public DataModel {
   const Revision revision_;
   std::vector<DeletedKey> deleted_;
   std::int64_t deleted_bytes_ = 0;
+  std::vector<Item> marked_;  // Waiting for FindFirstMark.
   std::size_t probes_max_ = 128;
   Revision last_deletion_ = 0;  // That of the previous key.
   Revision latest_deletion_ = 0;
@@ -362,6 +417,21 @@ RangeRequest RangeOf(const Options& options, Revision revision) {
   if (options.prefix) request.set_range_end(PrefixEnd(options.key));
   request.set_revision(revision);
   return request;
+}
+
+std::vector<Result<std::optional<Item>>> ReadVersions(client::EtcdClient& client, std::span<const KeyVersion> keys) {
+  std::vector<RangeRequest> requests;
+  for (const auto& [key, revision] : keys) requests.push_back(RangeOf({.key = key}, revision));
+  std::vector<Result<std::optional<Item>>> items;
+  for (const auto& found :
+       client.CallAll<RangeResponse>(client::path::kRange, requests, client::EtcdClient::Effect::kRead)) {
+    if (found.ok()) {
+      items.emplace_back(found->kvs().empty() ? std::nullopt : std::optional(ItemOf(found->kvs(0))));
+    } else {
+      items.emplace_back(found.status());
+    }
+  }
+  return items;
 }
 
 std::unique_ptr<DataModel> OpenEtcdKeys(const Options& options, client::EtcdClient& client,

@@ -82,9 +82,11 @@ void Plan::Note(Decision decision, const std::string& key, std::uint64_t count) 
 Status Plan::AddWhatOnlyTheJournalKnows(DataModel& model) {
   if (journal_ == nullptr) return Status::Ok();
 
-  for (const std::string& key : journal_->MeetRemainingKeys(source_.revision)) {
-    if (options_.Selects(key)) RETURN_IF_ERROR(AddUnknownKey(key, model));
-  }
+  std::vector<std::string> keys = journal_->MeetRemainingKeys(source_.revision);
+  std::erase_if(keys, [this](const std::string& key) { return !options_.Selects(key); });
+  for (std::size_t first = 0; first < keys.size(); first += kBatchStepsMax)
+    RETURN_IF_ERROR(
+        AddUnknownKeys(std::span(keys).subspan(first, std::min(kBatchStepsMax, keys.size() - first)), model));
 
   // If a range was deleted twice, the keys of the second time are younger than the target.
   std::set<std::pair<std::string, std::string>> ranges;
@@ -96,16 +98,24 @@ Status Plan::AddWhatOnlyTheJournalKnows(DataModel& model) {
   return Status::Ok();
 }
 
-Status Plan::AddUnknownKey(const std::string& key, DataModel& model) {
-  const std::optional<Decision> decision = rules_.DecideAboutUnknownKey(key);
-  if (!decision) return Status::Ok();
-
-  const std::optional<Revision> deleted_at = rules_.DeletionOfAnothersKey(key);
-  if (*decision == Decision::kYounger && deleted_at) {
-    ASSIGN_OR_RETURN(std::optional<Item> item, model.ReadAt(key, *deleted_at - 1));
-    if (item && !item->has_session) return AddStep({Decision::kRestore, {key, std::move(item->value)}}, std::nullopt);
+Status Plan::AddUnknownKeys(std::span<const std::string> keys, DataModel& model) {
+  std::vector<KeyVersion> wanted;
+  for (const std::string& key : keys) {
+    if (rules_.DecideAboutUnknownKey(key) != Decision::kYounger) continue;
+    if (const auto deleted_at = rules_.DeletionOfAnothersKey(key)) wanted.push_back({key, *deleted_at - 1});
   }
-  Note(*decision, key);
+  ASSIGN_OR_RETURN(std::vector<std::optional<Item>> items, model.ReadAt(wanted));
+
+  std::size_t next = 0;
+  for (const std::string& key : keys) {
+    std::optional<Item> item;
+    if (next < wanted.size() && wanted[next].key == key) item = std::move(items[next++]);
+    if (item && !item->has_session) {
+      RETURN_IF_ERROR(AddStep({Decision::kRestore, {key, std::move(item->value)}}, std::nullopt));
+    } else if (const std::optional<Decision> decision = rules_.DecideAboutUnknownKey(key)) {
+      Note(*decision, key);
+    }
+  }
   return Status::Ok();
 }
 

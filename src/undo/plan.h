@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,7 +59,7 @@ class Plan {
   const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
-  Status AddUnknownKey(const std::string& key, DataModel& model);
+  Status AddUnknownKeys(std::span<const std::string> keys, DataModel& model);
   void AddUnknownKeysOf(const RecordedChange& range);
   std::uint64_t CountIf(bool (*matches)(Decision)) const;
   Status StoreStep(const Step& step);

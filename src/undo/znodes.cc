@@ -1,5 +1,6 @@
 // The DataModel of znodes. Its requests are pipelined, and a session applies them in order.
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -206,22 +207,37 @@ class Znodes final : public DataModel {
   // Gives each new znode that has no ACL the one of its parent, and adds no step.
   Result<std::vector<Step>> InheritAcls(std::span<const Step> steps) {
     std::vector<Step> result(steps.begin(), steps.end());
+    std::vector<Item*> heirs;
+    std::vector<std::string> parents;  // Those that exist already.
     std::map<std::string, std::string> acls;
     for (auto& [decision, item] : result) {
       if (decision != Decision::kRestore || !item.attributes.empty()) continue;
-      const std::string parent(coord::ParentOf(item.key));
-      if (!acls.contains(parent)) {
-        ASSIGN_OR_RETURN(acls[parent], AclForChildrenOf(parent));
+      heirs.push_back(&item);
+      if (std::string parent(coord::ParentOf(item.key)); acls.try_emplace(parent).second)
+        parents.push_back(std::move(parent));
+      acls.try_emplace(item.key);
+    }
+
+    for (std::size_t first = 0; first < parents.size(); first += kZnodesPerRound) {
+      const auto round = std::span(parents).subspan(first, std::min(kZnodesPerRound, parents.size() - first));
+      for (const std::string& parent : round) client_->BeginRequest(Op::kGetAcl).Buffer(parent);
+      std::vector<Client::Reply> replies(round.size());
+      for (Client::Reply& reply : replies) {
+        ASSIGN_OR_RETURN(reply, client_->NextReply());
       }
-      item.attributes = acls[parent];
-      acls[item.key] = item.attributes;
+      for (std::size_t i = 0; i < round.size(); ++i) {
+        ASSIGN_OR_RETURN(acls[round[i]], AclForChildrenOf(round[i], replies[i]));
+      }
+    }
+
+    for (Item* item : heirs) {
+      item->attributes = acls[std::string(coord::ParentOf(item->key))];
+      acls[item->key] = item->attributes;
     }
     return result;
   }
 
-  Result<std::string> AclForChildrenOf(const std::string& parent) {
-    client_->BeginRequest(Op::kGetAcl).Buffer(parent);
-    ASSIGN_OR_RETURN(const Client::Reply reply, client_->NextReply());
+  Result<std::string> AclForChildrenOf(const std::string& parent, const Client::Reply& reply) const {
     if (reply.code == Code::kNoNode)
       return Status::NotFound("the znode " + parent + " does not exist: create it first");
     RETURN_IF_ERROR(StatusOfWrite(reply.code));
@@ -289,16 +305,18 @@ class Znodes final : public DataModel {
 
   // Walks both trees depth first. A parent is restored before its children, and removed after them.
   Status VisitNext(Plan* plan) {
-    if (stack_.back().created) {
+    constexpr std::size_t kSecondVisitsSkippedMax = 4 * kZnodesPerRound;
+    for (; !stack_.empty() && stack_.back().created; stack_.pop_back())
       RETURN_IF_ERROR(plan->Add(std::nullopt, stack_.back().created));
-      stack_.pop_back();
+
+    // A round also takes visits from below second visits. Those stay on the stack, and so below their descendants.
+    std::vector<Visit> visits, skipped;
+    for (; !stack_.empty() && visits.size() < kZnodesPerRound && skipped.size() < kSecondVisitsSkippedMax;
+         stack_.pop_back()) {
+      if (!stack_.back().created) SendReadsWithChildren(stack_.back().path);
+      (stack_.back().created ? skipped : visits).push_back(std::move(stack_.back()));
     }
-    std::vector<Visit> visits;
-    while (!stack_.empty() && !stack_.back().created && visits.size() < kZnodesPerRound) {
-      const std::string& path = visits.emplace_back(std::move(stack_.back())).path;
-      stack_.pop_back();
-      SendReadsWithChildren(path);
-    }
+    std::move(skipped.rbegin(), skipped.rend(), std::back_inserter(stack_));
     for (const Visit& visit : visits) {
       ASSIGN_OR_RETURN(LiveZnode live, ReceiveReadsWithChildren(visit.path));
       RETURN_IF_ERROR(AddZnode(visit, std::move(live), plan));

@@ -12,4 +12,5 @@ quorate_labelled_test(access.admission process raft /usr/bin/python3 ${CMAKE_CUR
 quorate_labelled_test(access.history process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/history_test.py)
 quorate_labelled_test(access.undo process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/undo_test.py)
 quorate_labelled_test(access.undo_check process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/undo_check_test.py)
+quorate_labelled_test(access.round_trips process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/round_trips_test.py)
 quorate_labelled_test(access.config process raft /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/config_test.py)

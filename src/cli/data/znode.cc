@@ -5,6 +5,9 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <deque>
+#include <iterator>
+#include <list>
 #include <sstream>
 
 #include "base/quantities.h"
@@ -62,29 +65,42 @@ JsonObject StatJson(const std::string& path, const coord::ZnodeStat& stat) {
   return out.Add("data_length", stat.data_length).Add("children", stat.children);
 }
 
+// Prints the znodes depth first. Each round trip lists the first znodes of that order whose children are still unknown.
 // If a subtree cannot be listed, this lists the remaining znodes and then returns the error.
 Status ListZnodes(const ZnodeArguments& arguments, Client& client) {
+  constexpr std::size_t kZnodesPerRound = 256;
+  std::list<std::string> unprinted{arguments.path};
+  using Position = std::list<std::string>::iterator;
   Status last_error;
-  for (std::vector<std::string> pending{arguments.path}; !pending.empty();) {
-    const std::string path = std::move(pending.back());
-    pending.pop_back();
-    const bool is_root = path == arguments.path;
-    if (!is_root) {
+  for (std::deque<Position> unlisted{unprinted.begin()}; !unlisted.empty();) {
+    const std::size_t round = std::min(unlisted.size(), kZnodesPerRound);
+    for (std::size_t i = 0; i < round; ++i) client.BeginRequest(Op::kGetChildren).Buffer(*unlisted[i]).Bool(false);
+
+    std::vector<Position> children;
+    for (std::size_t i = 0; i < round; ++i, unlisted.pop_front()) {
+      const std::string& path = *unlisted.front();
+      const Result<std::string> body = BodyOf(path, client.NextReply());
+      if (!body.ok()) {
+        if (path == arguments.path || body.status().code() == StatusCode::kUnavailable) return body.status();
+        if (body.status().code() != StatusCode::kNotFound) last_error = body.status();
+        continue;
+      }
+      JuteReader in(*body);
+      std::vector<std::string_view> names = in.Strings();
+      if (!in.ok()) return client.MalformedReplyError();
+      std::ranges::sort(names);
+      const auto after = std::next(unlisted.front());
+      for (const std::string_view name : names) children.push_back(unprinted.insert(after, coord::ChildOf(path, name)));
+    }
+    if (arguments.recursive) unlisted.insert(unlisted.begin(), children.begin(), children.end());
+
+    for (const auto end = unlisted.empty() ? unprinted.end() : unlisted.front(); unprinted.begin() != end;
+         unprinted.pop_front()) {
+      const std::string& path = unprinted.front();
+      if (path == arguments.path) continue;
       const std::string_view display_name = arguments.recursive ? std::string_view(path) : coord::BaseNameOf(path);
       PrintLine(arguments.json ? JsonObject().AddBytes("path", path).Line() : Printable(display_name));
-      if (!arguments.recursive) continue;
     }
-    const Result<std::string> body = ReadZnode(client, Op::kGetChildren, path);
-    if (!body.ok()) {
-      if (is_root || body.status().code() == StatusCode::kUnavailable) return body.status();
-      if (body.status().code() != StatusCode::kNotFound) last_error = body.status();
-      continue;
-    }
-    JuteReader in(*body);
-    std::vector<std::string_view> names = in.Strings();
-    if (!in.ok()) return client.MalformedReplyError();
-    std::sort(names.rbegin(), names.rend());
-    for (const std::string_view name : names) pending.push_back(coord::ChildOf(path, name));
   }
   return last_error;
 }

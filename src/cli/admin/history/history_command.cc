@@ -1,11 +1,13 @@
 // Implements `quorate history`, which shows who changed what.
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_join.h>
-#include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <chrono>
 #include <cstdlib>
+#include <optional>
 #include <sstream>
+#include <vector>
 
 #include "base/hex.h"
 #include "base/prefix.h"
@@ -15,6 +17,7 @@
 #include "cli/admin/history/bursts.h"
 #include "cli/admin/space/spaces_client.h"
 #include "cli/common/time_argument.h"
+#include "client/retry.h"
 #include "coord/changes/change_list.h"
 #include "env/posix/posix_clock.h"
 #include "requests/request.h"
@@ -124,13 +127,18 @@ class HistoryPrinter {
   Status PrintVersions(const std::string& key) {
     constexpr std::size_t kShownValueBytes = 100;
     Table table({"REVISION", "VALUE"});
+    std::vector<undo::KeyVersion> wanted;
     for (const v1::HistoryResponse::Version& version : versions_) {
-      Result<etcdserverpb::RangeResponse> found = etcdserverpb::RangeResponse();
-      if (version.read_at() != 0) found = client_.Range(undo::RangeOf({key}, version.read_at()));
+      if (version.read_at() != 0) wanted.push_back({key, version.read_at()});
+    }
+    const std::vector<Result<std::optional<undo::Item>>> items = undo::ReadVersions(client_, wanted);
+    auto next = items.begin();
+    for (const v1::HistoryResponse::Version& version : versions_) {
+      const Result<std::optional<undo::Item>> found = version.read_at() == 0 ? std::optional<undo::Item>() : *next++;
       if (found.status().code() == StatusCode::kOutOfRange) break;  // It was compacted meanwhile.
       RETURN_IF_ERROR(found.status());
-      const bool deleted = found->kvs().empty();
-      const std::string value = deleted ? "" : found->kvs(0).value();
+      const bool deleted = !found->has_value();
+      const std::string value = found->value_or(undo::Item()).value.value_or("");
       if (json_)
         PrintLine(JsonObject()
                       .Add("type", "version")
@@ -266,7 +274,6 @@ std::string CheckKind(const std::string& kind) {
 }
 
 Status ShowHistory(const HistoryArguments& arguments, space::SpacesClient& client) {
-  constexpr useconds_t kFollowIntervalUs = 500'000;
   v1::HistoryRequest request = arguments.request;
   RETURN_IF_ERROR(SetPeriod(arguments, &request));
   request.set_caller(Printable(request.caller()));
@@ -281,6 +288,7 @@ Status ShowHistory(const HistoryArguments& arguments, space::SpacesClient& clien
   if (history && *history != 0) flags.insert(flags.begin(), {"--history-id", Hex(*history)});
 
   HistoryPrinter printer(client.client(), client.json(), merges, request.key(), std::move(flags));
+  client::Retry follow({.pause = std::chrono::milliseconds(500)});
   for (bool is_following = false, was_ok = true;;) {
     const Result<v1::HistoryResponse> page = reader.NextPage();
     if (page.ok()) {
@@ -296,7 +304,7 @@ Status ShowHistory(const HistoryArguments& arguments, space::SpacesClient& clien
     is_following = true;
     was_ok = page.ok();
     if (std::fflush(stdout) != 0) return Status::Internal("cannot write to standard output");
-    ::usleep(kFollowIntervalUs);
+    follow.Pause();
   }
 }
 
