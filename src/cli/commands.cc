@@ -7,6 +7,7 @@
 #include "cli/bench/commands.h"
 #include "cli/consul_commands.h"
 #include "cli/data/commands.h"
+#include "cli/etcd_commands/register.h"
 #include "cli/export/command.h"
 #include "cli/flag_kinds.h"
 #include "cli/import/commands.h"
@@ -37,15 +38,12 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddKubernetes(app, action);
   consul::AddAgent(app, action);
   zookeeper::AddServerHelpers(app, action);
-  AddKv(app, action, tail);
-  AddShortKv(app, action, tail);
-  AddLease(app, action);
+  etcdctl::AddSharedCommands(app, action, tail);
   AddLocks(app, action, tail);
   AddLock(app, action, tail);
   AddElect(app, action);
   AddServices(app, action);
   AddDoctor(app, action);
-  AddEndpoint(app, action);
   AddStatus(app, action);
   AddMember(app, action);
   space::AddSpace(app, action);
@@ -60,10 +58,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddLimit(app, action);
   AddLogLevel(app, action);
   AddUpgrade(app, action, tail);
-  AddAlarm(app, action);
   AddMoveLeader(app, action);
-  AddCompact(app, action);
-  AddDefrag(app, action);
   AddCheck(app, action);
   AddImport(app, action);
   zookeeper::AddImport(*app.get_subcommand("import"), action);
@@ -73,9 +68,6 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddDtx(app, action);
   zookeeper::AddZnode(app, action);
   AddCredentials(app, action);
-  AddAuth(app, action);
-  AddUser(app, action);
-  AddRole(app, action);
   AddTls(app, action);
   AddBench(app, action);
   AddCompletion(app, action);

@@ -25,7 +25,7 @@ struct CommandGroup {
 // Commands that are in no group are listed under "More".
 constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " init join serve local demo agent kubernetes zookeeper upgrade recover standby "},
-    {"Keys", " get put del txn watch compact kv dtx znode config "},
+    {"Keys", " get put del increment txn watch compact kv dtx znode config "},
     {"Coordination", " locks lock elect lease services "},
     {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
     {"Clients", " top limit disconnect log-level "},

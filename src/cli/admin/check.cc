@@ -18,7 +18,6 @@
 #include "base/prefix.h"
 #include "cli/admin/commands.h"
 #include "cli/common/connection_flags.h"
-#include "cli/data/kv_requests.h"
 #include "toolkit/blocking_http.h"
 #include "toolkit/connection.h"
 #include "toolkit/json.h"

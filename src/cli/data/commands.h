@@ -5,11 +5,7 @@
 
 namespace quorate::cli {
 
-void AddKv(CLI::App& app, Action* action, const std::vector<std::string>* tail);
-void AddShortKv(CLI::App& app, Action* action, const std::vector<std::string>* tail);
-void AddWatch(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddServices(CLI::App& app, Action* action);
-void AddLease(CLI::App& app, Action* action);
 void AddLock(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddLocks(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddElect(CLI::App& app, Action* action);

@@ -14,7 +14,6 @@
 #include "cli/data/commands.h"
 #include "cli/data/dtx_drivers.h"
 #include "cli/data/dtx_spaces.h"
-#include "cli/data/endpoint_print.h"
 #include "client/ledger/ledger_client.h"
 #include "env/posix/posix_clock.h"
 #include "toolkit/connection.h"

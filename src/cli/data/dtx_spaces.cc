@@ -7,7 +7,6 @@
 #include "base/quantities.h"
 #include "base/time_units.h"
 #include "cli/common/connection_flags.h"
-#include "cli/data/endpoint_print.h"
 #include "env/posix/os_random.h"
 #include "env/posix/posix_clock.h"
 #include "sql/steps/config_files.h"

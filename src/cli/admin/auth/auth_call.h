@@ -1,9 +1,7 @@
-// One call of etcdserverpb.Auth, for auth, user and role. Thread rule: one thread.
+// Changes of users and roles that several commands make. Not thread-safe.
 #pragma once
 
-#include <memory>
-#include <string>
-
+#include "base/reason.h"
 #include "toolkit/connection.h"
 #include "toolkit/output.h"
 
@@ -25,19 +23,5 @@ Status ChangeAuth(client::EtcdClient& client, const char* method, const google::
 
 // Prints the console's URL and, if the space needs one, a new login. Returns the exit status.
 int RunAuthConsole(const ConnectionArguments& arguments);
-
-// Asks, and shows the answer as etcdctl does when --write-out wants the whole message, or hands it to `print`; says on
-// standard error what went wrong. `command` is what was typed.
-template <class Answer, class Print>
-int AskAuth(const ConnectionArguments& arguments, const std::string& command, const std::string& method,
-            const google::protobuf::MessageLite& request, bool reads, Print print) {
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
-  if (!client.ok()) return FailToRun(command, client.status().message());
-  Answer answer;
-  const Status status = (*client)->Auth(method, request, &answer, reads);
-  if (!status.ok()) return Fail(command, status);
-  if (!PrintMessage(answer, arguments)) print(answer);
-  return kExitGood;
-}
 
 }  // namespace quorate::cli

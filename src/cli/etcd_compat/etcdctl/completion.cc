@@ -2,7 +2,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/etcd_compat/etcdctl/errors.h"
+#include "cli/etcd_commands/report.h"
 #include "cli/etcd_compat/etcdctl/program.h"
 #include "toolkit/output.h"
 

@@ -4,8 +4,8 @@
 
 #include "cli/admin/check.h"
 #include "cli/data/lock.h"
+#include "cli/etcd_commands/report.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/show.h"
 #include "import/mirror.h"
 
 namespace quorate::cli::etcdctl {
@@ -20,7 +20,7 @@ int RunCheckCommand(Invocation& call, int (*check)(const CheckArguments& argumen
   if (std::string(" s m l xl ").find(" " + arguments.load + " ") == std::string::npos) {
     return ReportError(kExitBadFeature, "unknown load option " + arguments.load);
   }
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
   arguments.prefix = call.flags.GetString("prefix");
   arguments.auto_compact = call.flags.GetBool("auto-compact");
@@ -34,7 +34,7 @@ int LockCommand(Invocation& call) {
   if (call.arguments.empty()) {
     return ReportError(kExitBadArguments, "lock takes a lock name argument and an optional command to execute");
   }
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
   LockArguments arguments;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
   arguments.name = call.arguments[0];
@@ -51,7 +51,7 @@ int ElectCommand(Invocation& call) {
   }
   if (count == 1 && !listen) return ReportError(kExitBadArguments, "no proposal argument but -l not set");
   if (count == 2 && listen) return ReportError(kExitBadArguments, "proposal given but -l is set");
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
   ElectArguments arguments;
   static_cast<ConnectionArguments&>(arguments) = call.connection;
   arguments.name = call.arguments[0];
@@ -68,7 +68,7 @@ int MakeMirror(Invocation& call) {
     return ReportError(kExitBadArguments,
                        "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
   }
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
   MirrorArguments arguments;
   arguments.from = call.connection;
   arguments.to.endpoints = call.arguments[0];

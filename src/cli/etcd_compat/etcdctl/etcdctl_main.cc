@@ -1,14 +1,15 @@
 #include "cli/etcd_compat/etcdctl/etcdctl_main.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "cli/etcd_commands/key_requests.h"
+#include "cli/etcd_commands/report.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/errors.h"
-#include "cli/etcd_compat/etcdctl/kv.h"
 #include "toolkit/connection.h"
 
 namespace quorate::cli {
@@ -60,11 +61,6 @@ std::vector<Flag> GlobalFlags() {
       kWriteOutFlag};
 }
 
-std::vector<Flag> RangeFlags() {
-  return {{"from-key", FlagType::kSwitch, "false", "select the key and all later keys, in byte order"},
-          {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"}};
-}
-
 std::vector<Flag> CheckFlags(std::string_view prefix) {
   return {{"auto-compact", FlagType::kSwitch, "false", "compact when done"},
           {"auto-defrag", FlagType::kSwitch, "false", "defragment when done"},
@@ -90,53 +86,30 @@ std::vector<Flag> RestoreFlags() {
        "accepted; the member moves its log there when it is first started with --wal-dir"}};
 }
 
-const std::vector<Flag> kClusterFlags = {
-    {"cluster", FlagType::kSwitch, "false", "use the client addresses of all members as endpoints"}};
-const std::vector<Flag> kInteractiveFlags = {
-    {"interactive", FlagType::kSwitch, "true", "prompt for the password; if false, read it from standard input"}};
-
-std::vector<Command> KeyCommands() {
-  return {
-      {"get", "[options] <key> [range_end]", "Show a key or a range of keys", GetKeys, GetFlags()},
-      {"put", "[options] <key> <value> (<value> can also be given from stdin)", "Write a key", PutKey, PutFlags()},
-      {"del", "[options] <key> [range_end]", "Delete a key or a range of keys", DeleteKeys, DelFlags()},
-      {"txn",
-       "[options]",
-       "Run an atomic transaction",
-       RunTxn,
-       {{"interactive", FlagType::kSwitch, "false", "prompt for each part", 'i'}}},
-      {"compaction",
-       "[options] <revision>",
-       "Discard the key history before a revision",
-       CompactKeys,
-       {{"physical", FlagType::kSwitch, "false", "wait until the quota no longer counts the history"}}},
-      {"watch",
-       "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-       "Show changes as they happen",
-       WatchKeys,
-       {{"interactive", FlagType::kSwitch, "false", "read watches from standard input, one per line", 'i'},
-        {"prefix", FlagType::kSwitch, "false", "select all keys that have this prefix"},
-        {"prev-kv", FlagType::kSwitch, "false", "also show the previous key and value"},
-        {"progress-notify", FlagType::kSwitch, "false", "request periodic progress notifications"},
-        {"rev", FlagType::kInt, "0", "start at this revision; 0 = from now on"}}},
-      {"lease", "<subcommand>", "Manage leases, which delete their keys unless they are renewed"},
-      {"lease grant", "<ttl>", "Create a lease", GrantLease},
-      {"lease revoke", "<leaseID>", "Revoke a lease and delete its keys", RevokeLease},
-      {"lease timetolive",
-       "<leaseID> [options]",
-       "Show how long a lease has left",
-       ShowLeaseTimeToLive,
-       {{"keys", FlagType::kSwitch, "false", "also list the keys attached to the lease"}}},
-      {"lease keep-alive",
-       "[options] <leaseID>",
-       "Keep renewing a lease",
-       KeepLeaseAlive,
-       {{"once", FlagType::kSwitch, "false", "renew once and exit"}}},
-      {"lease list", "", "List the leases", ListLeases},
-  };
+// As in etcdctl, only a command with an optional argument ignores surplus arguments.
+int RunSharedCommand(const SharedCommand& command, Invocation& call) {
+  const std::vector<std::string> parameters = command.ParameterNames();
+  const auto required = std::ranges::count_if(parameters, [](const std::string& name) { return name[0] != '['; });
+  const auto given = std::ssize(call.arguments);
+  const bool count_fits = given == required || (given > required && std::ssize(parameters) > required);
+  if (count_fits || command.etcdctl_count_error.empty()) return command.run(call);
+  return ReportError(kExitBadArguments, std::string(command.etcdctl_count_error));
 }
 
-std::vector<Command> ClusterCommands() {
+Command ToEtcdctlCommand(const SharedCommand& shared) {
+  Command command{shared.name, shared.etcdctl_usage, shared.help, nullptr, shared.flags};
+  if (shared.run != nullptr) command.run = [shared](Invocation& call) { return RunSharedCommand(shared, call); };
+  if (shared.name == "defrag") {
+    command.flags.push_back(
+        {"data-dir", FlagType::kText, "", "use this data directory of a stopped member instead of the endpoints"});
+    command.run = [](Invocation& call) {
+      return call.flags.GetString("data-dir").empty() ? Defragment(call) : DefragmentDirectory(call);
+    };
+  }
+  return command;
+}
+
+std::vector<Command> MemberCommands() {
   return {
       {"member", "<subcommand>", "Manage the members of the cluster"},
       {"member add",
@@ -154,24 +127,6 @@ std::vector<Command> ClusterCommands() {
       {"member list", "", "List the members", ListMembers, {kConsistencyFlag}},
       {"member promote", "<memberID>", "Promote a learner to a voting member", PromoteMember},
       {"move-leader", "<transferee-member-id>", "Transfer leadership to another member", MoveLeader},
-      {"endpoint", "<subcommand>", "Query each endpoint individually", nullptr, kClusterFlags},
-      {"endpoint health", "", "Check that each endpoint responds and has no alarm", ShowEndpointHealth},
-      {"endpoint status", "", "Show the version, size, leader, term and log index of each endpoint",
-       ShowEndpointStatus},
-      {"endpoint hashkv",
-       "",
-       "Show a hash of the key history of each endpoint",
-       ShowEndpointHashKv,
-       {{"rev", FlagType::kInt, "0", "hash up to this revision; 0 = all"}}},
-      {"defrag",
-       "",
-       "Defragment the storage of the endpoints",
-       Defragment,
-       {kClusterFlags[0],
-        {"data-dir", FlagType::kText, "", "use this data directory of a stopped member instead of the endpoints"}}},
-      {"alarm", "<subcommand>", "List and disarm alarms"},
-      {"alarm list", "", "List the alarms", ListAlarms},
-      {"alarm disarm", "", "Clear all alarms", DisarmAlarms},
   };
 }
 
@@ -233,45 +188,10 @@ std::vector<Command> OtherCommands() {
   };
 }
 
-std::vector<Command> UserCommands() {
-  return {
-      {"auth", "<enable or disable>", "Enable, disable or check authentication"},
-      {"auth enable", "", "Enable authentication", RunAuthEnable},
-      {"auth disable", "", "Disable authentication, giving every client full access", RunAuthDisable},
-      {"auth status", "", "Show whether authentication is enabled", ShowAuthStatus},
-      {"user", "<subcommand>", "Manage users"},
-      {"user add",
-       "<user name or user:password> [options]",
-       "Create a user",
-       AddUser,
-       {kInteractiveFlags[0],
-        {"new-user-password", FlagType::kText, "", "set the password of the new user"},
-        {"no-password", FlagType::kSwitch, "false", "create a user who authenticates only by client certificate"}}},
-      {"user delete", "<user name>", "Delete a user", DeleteUser},
-      {"user get",
-       "<user name> [options]",
-       "Show the roles of a user",
-       GetUser,
-       {{"detail", FlagType::kSwitch, "false", "also show the permissions of each role"}}},
-      {"user list", "", "List the users", ListUsers},
-      {"user passwd", "<user name> [options]", "Change a password", SetPassword, kInteractiveFlags},
-      {"user grant-role", "<user name> <role name>", "Grant a role to a user", GrantRole},
-      {"user revoke-role", "<user name> <role name>", "Revoke a role from a user", RevokeRole},
-      {"role", "<subcommand>", "Manage roles"},
-      {"role add", "<role name>", "Create a role", AddRole},
-      {"role delete", "<role name>", "Delete a role", DeleteRole},
-      {"role get", "<role name>", "Show the permissions of a role", GetRole},
-      {"role list", "", "List the roles", ListRoles},
-      {"role grant-permission", "[options] <role name> <permission type> <key> [endkey]",
-       "Grant a role access to a key or range", GrantPermission, RangeFlags()},
-      {"role revoke-permission", "<role name> <key> [endkey]", "Revoke a permission from a role", RevokePermission,
-       RangeFlags()},
-  };
-}
-
 Program EtcdctlProgram() {
-  Program program{"etcdctl", "Send requests to a cluster through etcd's v3 API.", false, GlobalFlags(), KeyCommands()};
-  for (const std::vector<Command>& commands : {ClusterCommands(), OtherCommands(), UserCommands()}) {
+  Program program{"etcdctl", "Send requests to a cluster through etcd's v3 API.", false, GlobalFlags(), {}};
+  for (const SharedCommand& shared : SharedCommands()) program.commands.push_back(ToEtcdctlCommand(shared));
+  for (const std::vector<Command>& commands : {MemberCommands(), OtherCommands()}) {
     program.commands.insert(program.commands.end(), commands.begin(), commands.end());
   }
   return program;

@@ -7,8 +7,7 @@
 
 #include "base/quantities.h"
 #include "base/time_units.h"
-#include "cli/etcd_compat/etcdctl/flags.h"
-#include "cli/etcd_compat/etcdctl/kv.h"
+#include "cli/etcd_commands/flags.h"
 #include "toolkit/go_text.h"
 
 namespace quorate::cli::etcdctl {
@@ -67,12 +66,6 @@ TEST(EtcdctlTextTest, NumbersAndDurationsParseAndFormatAsInGo) {
   EXPECT_EQ(FormatGoDuration(12'997'617), "12.997617ms");
   EXPECT_EQ(FormatGoDuration(90'500 * kMillisecond), "1m30.5s");
   EXPECT_EQ(FormatGoDuration(kHour), "1h0m0s");
-}
-
-TEST(EtcdctlTextTest, LineSplittingHonorsQuotesAndEscapes) {
-  EXPECT_EQ(SplitIntoWords(R"(put  'a b' "c\td\x41" e"f)"), (Words{"put", "a b", "c\tdA", R"(e"f)"}));
-  EXPECT_EQ(SplitIntoWords(R"(get "a)"), (Words{"get", "a"}));
-  EXPECT_EQ(SplitIntoWords(R"(get "\q")"), std::nullopt);
 }
 
 }  // namespace

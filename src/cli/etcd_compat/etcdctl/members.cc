@@ -4,10 +4,9 @@
 
 #include "absl/strings/str_join.h"
 #include "base/quantities.h"
-#include "cli/data/endpoint_print.h"
+#include "cli/etcd_commands/key_requests.h"
+#include "cli/etcd_commands/report.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/kv.h"
-#include "cli/etcd_compat/etcdctl/show.h"
 #include "toolkit/fields.h"
 #include "toolkit/go_text.h"
 #include "toolkit/json.h"
@@ -112,7 +111,7 @@ void PrintNewMemberEnvironment(const std::string& name, const std::string& urls,
 int ListMembers(Invocation& call) {
   return WithClient(call, [&](client::EtcdClient& client) {
     const Result<bool> serializable = IsSerializable(call.flags);
-    if (!serializable.ok()) return FailInvalidRequest(serializable.status());
+    if (!serializable.ok()) return FailUsage(call, serializable.status());
     etcdserverpb::MemberListRequest request;
     request.set_linearizable(!*serializable);
     const Result<etcdserverpb::MemberListResponse> members = client.MemberList(request);
@@ -196,7 +195,7 @@ int MoveLeader(Invocation& call) {
   if (call.arguments.size() != 1) return ReportError(kExitBadArguments, "move-leader command needs 1 argument");
   const Result<std::uint64_t> target = ParseUint(call.arguments[0], 16);
   if (!target.ok()) return ReportError(kExitBadArguments, target.status().message());
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
   std::vector<std::string> tried;
   for (const std::string_view endpoint : SplitList(call.connection.endpoints)) {
     tried.emplace_back(endpoint);

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdio>
-#include <numeric>
 #include <utility>
 
-#include "cli/etcd_compat/etcdctl/errors.h"
+#include "base/spelling/edit_distance.h"
+#include "cli/etcd_commands/report.h"
+#include "cli/etcd_compat/etcdctl/connection_flags.h"
 #include "toolkit/fields.h"
 
 namespace quorate::cli::etcdctl {
@@ -62,26 +63,12 @@ const Command* FindByNameOrPrefix(const std::vector<const Command*>& commands, s
   return prefix_matches.size() == 1 ? prefix_matches.front() : nullptr;
 }
 
-// Returns the Levenshtein distance.
-std::size_t EditDistance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
-  for (std::size_t i = 1; i <= a.size(); ++i) {
-    std::size_t diagonal = std::exchange(row[0], i);
-    for (std::size_t j = 1; j <= b.size(); ++j) {
-      const std::size_t changed = diagonal + (a[i - 1] == b[j - 1] ? 0 : 1);
-      diagonal = std::exchange(row[j], std::min({row[j] + 1, row[j - 1] + 1, changed}));
-    }
-  }
-  return row.back();
-}
-
 int FailUnknownCommand(const Program& program, const std::string& word) {
   const std::string name(program.name);
   std::string reason = "unknown command " + GoQuoted(word) + " for " + GoQuoted(name);
   std::string suggestions;
   for (const Command* command : Subcommands(program, nullptr)) {
-    if (EditDistance(word, command->name) <= 2 || command->name.starts_with(word)) {
+    if (EditDistance(word, command->name, /*swap_cost=*/2) <= 2 || command->name.starts_with(word)) {
       suggestions += "\t" + std::string(command->name) + "\n";
     }
   }
@@ -131,7 +118,8 @@ int Run(const Program& program, std::vector<std::string> words) {
     }
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(pos));
   }
-  Invocation call{Flags(AllFlags(program, command)), {}, words, {}};
+  Invocation call{
+      .flags = Flags(AllFlags(program, command)), .as_etcdctl = true, .read_connection = ReadConnectionFlags};
   const Status parsed = call.flags.Parse(words, &call.arguments);
   if (!parsed.ok()) return FailInvalidFlags(program, command, parsed.message());
   if (help_requested || call.flags.GetBool("help") || command == nullptr || command->run == nullptr)

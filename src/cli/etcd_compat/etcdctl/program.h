@@ -5,29 +5,21 @@
 // prefix, flags may precede the command, and an invalid flag prints the usage and then the error twice.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "cli/etcd_compat/etcdctl/flags.h"
-#include "toolkit/connection.h"
+#include "cli/etcd_commands/command.h"
 
 namespace quorate::cli::etcdctl {
-
-// The parsed command line that a handler receives.
-struct Invocation {
-  Flags flags;
-  std::vector<std::string> arguments;
-  std::vector<std::string> raw_arguments;  // Unparsed, without the program and command names.
-  ConnectionArguments connection;          // Filled in by ReadConnectionFlags.
-};
 
 struct Command {
   std::string_view name;       // The full path, such as "member add".
   std::string_view arguments;  // As shown in the usage line.
   std::string_view help;
-  int (*run)(Invocation& call) = nullptr;  // Null if the command only groups subcommands.
-  std::vector<Flag> flags = {};            // Inherited by subcommands.
+  std::function<int(Invocation& call)> run = nullptr;  // Null if the command only groups subcommands.
+  std::vector<Flag> flags = {};                        // Inherited by subcommands.
   std::vector<std::string_view> required_flags = {};
 };
 

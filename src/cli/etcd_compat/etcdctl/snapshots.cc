@@ -18,9 +18,8 @@
 #include "base/hex.h"
 #include "base/quantities.h"
 #include "cli/admin/snapshot/snapshot_parts.h"
-#include "cli/data/endpoint_print.h"
+#include "cli/etcd_commands/report.h"
 #include "cli/etcd_compat/etcdctl/commands.h"
-#include "cli/etcd_compat/etcdctl/show.h"
 #include "toolkit/fields.h"
 
 namespace quorate::cli::etcdctl {
@@ -70,8 +69,8 @@ int PrintFileResult(const std::string& format, const std::vector<std::string>& t
   } else if (format == "fields") {
     std::fputs(fields.c_str(), stdout);
   } else {
-    return format == "protobuf" ? FailUnsupportedFormat(format)
-                                : ReportError(kExitBadFeature, "unsupported output format");
+    return ReportError(kExitBadFeature,
+                       format == "protobuf" ? "protobuf not supported as output format" : "unsupported output format");
   }
   return 0;
 }
@@ -123,7 +122,9 @@ int SaveSnapshot(Invocation& call) {
     PrintLine("Snapshot saved at " + path);
     return 0;
   };
-  return WithClient(call, save, has_timeout ? 0 : kSnapshotIdleTimeoutSeconds);
+  if (const int exit = PrepareConnection(call); exit != 0) return exit;
+  if (!has_timeout) call.connection.timeout_seconds = kSnapshotIdleTimeoutSeconds;
+  return WithClient(call, save);
 }
 
 int ShowSnapshotStatus(Invocation& call) {

@@ -1,4 +1,4 @@
-#include "cli/etcd_compat/etcdctl/show.h"
+#include "cli/etcd_compat/etcdctl/connection_flags.h"
 
 #include <algorithm>
 #include <cctype>
@@ -6,7 +6,7 @@
 #include <cstdlib>
 
 #include "base/quantities.h"
-#include "base/reason.h"
+#include "cli/etcd_commands/report.h"
 #include "toolkit/fields.h"
 #include "toolkit/password.h"
 
@@ -60,22 +60,6 @@ std::string EndpointsFromFlags(const Flags& flags) {
 
 }  // namespace
 
-int ReportError(int exit, const std::string& reason) {
-  std::fflush(stdout);
-  std::fprintf(stderr, "Error: %s\n", reason.c_str());
-  return exit;
-}
-
-int FailUnsupportedFormat(const std::string& format) {
-  return ReportError(kExitBadFeature, format + " not supported as output format");
-}
-
-int ReportRpcError(const Status& status, int exit, const std::string& error_prefix) {
-  const std::string message = EtcdctlWords(status);
-  if (status.reason() == Reason::kAuthFailed) return ReportError(kExitBadConnection, message);
-  return ReportError(exit, error_prefix.empty() ? message : error_prefix + " (" + message + ")");
-}
-
 int ReadConnectionFlags(Invocation& call) {
   Flags& flags = call.flags;
   if (const int exit = ReadEnvVariables(flags); exit != 0) return exit;
@@ -128,39 +112,6 @@ int ReadConnectionFlags(Invocation& call) {
     return ReportError(kExitBadFeature, "unsupported output format");
   }
   return 0;
-}
-
-int WithClient(Invocation& call, const std::function<int(client::EtcdClient& client)>& run, double timeout_seconds) {
-  if (const int exit = ReadConnectionFlags(call); exit != 0) return exit;
-  if (timeout_seconds > 0) call.connection.timeout_seconds = timeout_seconds;
-  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(call.connection);
-  return client.ok() ? run(**client) : ReportError(kExitBadArguments, client.status().message());
-}
-
-void PrintTable(std::vector<std::string> header, const std::vector<std::vector<std::string>>& rows) {
-  std::vector<std::size_t> widths;
-  for (std::string& title : header) {
-    for (char& c : title) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-    widths.push_back(title.size());
-  }
-  for (const std::vector<std::string>& row : rows) {
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  std::string line = "+";
-  for (const std::size_t width : widths) line += std::string(width + 2, '-') + "+";
-  std::string text = line + "\n|";
-  for (std::size_t i = 0; i < header.size(); ++i) {
-    const std::size_t gap = widths[i] - header[i].size();
-    text += " " + std::string(gap / 2, ' ') + header[i] + std::string(gap - gap / 2, ' ') + " |";
-  }
-  text += "\n" + line + "\n";
-  for (const std::vector<std::string>& row : rows) {
-    text += "|";
-    for (std::size_t i = 0; i < row.size(); ++i)
-      text += " " + std::string(widths[i] - row[i].size(), ' ') + row[i] + " |";
-    text += "\n";
-  }
-  PrintLine(text + line);
 }
 
 }  // namespace quorate::cli::etcdctl

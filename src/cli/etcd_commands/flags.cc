@@ -1,9 +1,10 @@
-#include "cli/etcd_compat/etcdctl/flags.h"
+#include "cli/etcd_commands/flags.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "base/check.h"
 #include "toolkit/fields.h"
 #include "toolkit/go_text.h"
@@ -26,6 +27,11 @@ Status CheckValue(FlagType type, const std::string& value) {
       break;
   }
   return Status::Ok();
+}
+
+bool IsArgument(const std::string& word, bool needs_letter) {
+  if (word.size() < 2 || word.front() != '-') return true;
+  return needs_letter && word != "--" && !absl::ascii_isalpha(static_cast<unsigned char>(word[word[1] == '-' ? 2 : 1]));
 }
 
 }  // namespace
@@ -87,13 +93,18 @@ Status Flags::ParseShort(const std::string& word, const std::vector<std::string>
   return Status::Ok();
 }
 
-Status Flags::Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments) {
+void Flags::AddAfterSeparator(const std::vector<std::string>& words, std::vector<std::string>* arguments) {
+  separator_ = arguments->size();
+  arguments->insert(arguments->end(), words.begin(), words.end());
+}
+
+Status Flags::Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments, bool needs_letter) {
   for (std::size_t next = 0; next < words.size();) {
     const std::string& word = words[next++];
-    if (word.size() < 2 || word.front() != '-') {
+    if (IsArgument(word, needs_letter)) {
       arguments->push_back(word);
     } else if (word == "--") {
-      arguments->insert(arguments->end(), words.begin() + static_cast<std::ptrdiff_t>(next), words.end());
+      AddAfterSeparator({words.begin() + static_cast<std::ptrdiff_t>(next), words.end()}, arguments);
       break;
     } else {
       RETURN_IF_ERROR(word[1] == '-' ? ParseLong(word, words, &next) : ParseShort(word, words, &next));

@@ -1,4 +1,4 @@
-// Flags parses and holds the flags of one etcdctl command, following the rules of Go's pflag library. Flags may appear
+// Flags parses and holds the flags of one command, following the rules of Go's pflag library. Flags may appear
 // anywhere among the arguments, as `--name value`, `--name=value`, `-wjson` or `-w=json`. A switch needs no value, and
 // "--" ends the flags.
 //
@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,12 +30,16 @@ class Flags {
  public:
   explicit Flags(std::vector<Flag> definitions);
 
-  // Appends the words that are not flags to `arguments`. Errors use pflag's messages.
-  Status Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments);
+  // Appends the words that are not flags to `arguments`. Errors use pflag's messages. If `needs_letter` is true, a word
+  // is a flag only if a letter follows its dashes, so that "-5" is an argument.
+  Status Parse(const std::vector<std::string>& words, std::vector<std::string>* arguments, bool needs_letter = false);
+  // Does what Parse does with the words that follow "--".
+  void AddAfterSeparator(const std::vector<std::string>& words, std::vector<std::string>* arguments);
   // Validates and stores `value`. A list flag accumulates its values, and any other flag keeps the last one.
   Status Set(const Flag& flag, const std::string& value);
 
   const std::vector<Flag>& definitions() const { return definitions_; }
+  std::optional<std::size_t> arguments_before_separator() const { return separator_; }  // Nullopt without "--".
   const Flag* Find(std::string_view name) const;
   const Flag* Find(char shorthand) const;
 
@@ -56,6 +61,7 @@ class Flags {
 
   std::vector<Flag> definitions_;
   std::map<std::string, Value, std::less<>> values_;
+  std::optional<std::size_t> separator_;
 };
 
 }  // namespace quorate::cli::etcdctl
