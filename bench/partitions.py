@@ -117,7 +117,7 @@ def write_line(cluster: Any, path: str, body: dict[str, str]) -> str:
 
     with concurrent.futures.ThreadPoolExecutor(THREADS) as threads:
         runs = [measure(cluster, lambda: list(threads.map(client, range(THREADS)))) for _ in range(3)]
-    milliseconds, cpu_milliseconds = map(statistics.median, zip(*runs))
+    milliseconds, cpu_milliseconds = sorted(runs)[1]
     writes = THREADS * WRITES_PER_THREAD
     return f"| `{path}` | {writes / milliseconds * 1000:,.0f} | {cpu_milliseconds * 1000 / writes:.0f} |"
 

@@ -49,20 +49,20 @@ type worker struct {
 	functions sync.WaitGroup
 	releases  callQueue
 
-	// Only the goroutine that reads the stream uses these fields.
-	owned     []*ownedPartition // A stack in the order of the tokens, without those that were asked back.
-	lastToken int64
+	// Only the goroutine that reads the stream changes these fields.
+	owned     []ownedPartition // A stack in the order of the tokens, without those that were asked back.
+	lastToken atomic.Int64
 
 	mu                            sync.Mutex
 	stopped                       []int64 // The tokens for the next release.
+	releaseIsQueued               bool
 	streamFailure, releaseFailure *Error
 	refusal                       *Error // Ends the recipe.
 }
 
 type ownedPartition struct {
-	token     int64
-	stop      context.CancelFunc
-	askedBack atomic.Bool
+	token int64
+	stop  context.CancelFunc
 }
 
 type partitionChanges struct {
@@ -87,6 +87,7 @@ func (w *worker) run(ctx context.Context) *Error {
 		w.client.pauseAfter(w.ctx, &pauses, err)
 	}
 	w.stopAll()
+	w.release() // The server must learn of the leaving even if no function returns.
 
 	// The lock's state may be Held again by now, but the worker no longer follows the server.
 	w.mu.Lock()
@@ -104,7 +105,7 @@ func (w *worker) run(ctx context.Context) *Error {
 // follow applies the messages of one stream, and returns why the stream has ended.
 func (w *worker) follow(pauses *backoff) *Error {
 	c := w.client
-	body := object{"name": w.lock.name, "ticket": w.lock.ticket, "after_token": w.lastToken}
+	body := object{"name": w.lock.name, "ticket": w.lock.ticket, "after_token": w.lastToken.Load()}
 	r := c.newRequest(longPoll, "locks/follow-partitions", body)
 	var s *stream
 	var changes partitionChanges
@@ -138,12 +139,11 @@ func (w *worker) apply(changes partitionChanges) {
 	for len(w.owned) > 0 && mustStop(w.owned[len(w.owned)-1].token) {
 		newest := w.owned[len(w.owned)-1]
 		w.owned = w.owned[:len(w.owned)-1]
-		newest.askedBack.Store(true)
 		newest.stop()
 	}
 
 	for _, grant := range changes.Granted {
-		w.lastToken = grant.Token
+		w.lastToken.Store(grant.Token)
 		if mustStop(grant.Token) {
 			w.release(grant.Token)
 		} else {
@@ -154,8 +154,7 @@ func (w *worker) apply(changes partitionChanges) {
 
 func (w *worker) start(number int, token int64) {
 	running, stop := context.WithCancel(w.ctx)
-	partition := &ownedPartition{token: token, stop: stop}
-	w.owned = append(w.owned, partition)
+	w.owned = append(w.owned, ownedPartition{token: token, stop: stop})
 
 	// If one function sees by the clock that the lock is in doubt, all must stop. Otherwise a late renewal would let the
 	// worker keep a partition that it no longer runs.
@@ -171,20 +170,17 @@ func (w *worker) start(number int, token int64) {
 			w.client.sleep(ctx, jitter(maxBackoff))
 		}
 		w.status.setRunning(number, false)
-
-		// The other partitions end with the ticket. The server would only grant them to this worker again.
-		if partition.askedBack.Load() {
-			w.release(token)
-		}
+		w.release(token)
 	}()
 }
 
-// release gives a partition back in the background. One request is in flight at a time.
-func (w *worker) release(token int64) {
+// release gives partitions back in the background. One request is in flight at a time.
+func (w *worker) release(tokens ...int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.stopped = append(w.stopped, token)
-	if len(w.stopped) == 1 {
+	w.stopped = append(w.stopped, tokens...)
+	if !w.releaseIsQueued {
+		w.releaseIsQueued = true
 		w.releases.add(w.releaseStopped)
 	}
 }
@@ -193,8 +189,10 @@ func (w *worker) release(token int64) {
 func (w *worker) releaseStopped() {
 	c, l := w.client, w.lock
 	w.mu.Lock()
-	body := object{"name": l.name, "ticket": l.ticket, "session": l.session.lease, "tokens": w.stopped}
-	w.stopped = nil
+	leaving := w.ctx.Err() != nil // No function starts after that, so the token that is read next covers all that run.
+	body := object{"name": l.name, "ticket": l.ticket, "session": l.session.lease, "tokens": append([]int64{}, w.stopped...),
+		"leaving": leaving, "after_token": w.lastToken.Load()}
+	w.stopped, w.releaseIsQueued = nil, false
 	w.mu.Unlock()
 
 	var pauses backoff

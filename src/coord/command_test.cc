@@ -147,7 +147,7 @@ TEST(CommandFormatTest, GoldenBytesOfEveryKind) {
   EXPECT_EQ(encode(ExpireLockWaits{}), plain + "2e");
   EXPECT_EQ(encode(ChangeConsul{"o", 3}), plain + "78016f03");
   EXPECT_EQ(encode(ResolveDeadlock{{3, 4}}), plain + "2f020304");
-  EXPECT_EQ(encode(ReleasePartitions{{"l", 1, 2, 3}, {4, 5}}), plain + "30016c02020302080a");
+  EXPECT_EQ(encode(ReleasePartitions{{"l", 1, 2, 3}, {4, 5}, true, 6}), plain + "30016c02020302080a010c");
   EXPECT_EQ(encode(IncrementRequest{"k", -2}), plain + "31016b03");
   for (const auto& [body, hex] : GoldenTransactionBodies()) EXPECT_EQ(encode(body), plain + hex);
   for (const auto& [body, hex] : GoldenZnodeBodies()) EXPECT_EQ(encode(body), plain + hex);

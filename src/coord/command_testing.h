@@ -166,7 +166,7 @@ inline CommandBody LockBody() {
     case 6:
       return ResolveDeadlock{{*rc::gen::inRange<TicketId>(0, 12), *rc::gen::inRange<TicketId>(0, 12)}};
     case 7:
-      return ReleasePartitions{name, {*rc::gen::inRange<Revision>(0, 20)}};
+      return ReleasePartitions{name, {*rc::gen::inRange<Revision>(0, 20)}, *rc::gen::arbitrary<bool>(), 5};
     default:
       return AcquireLock{lock,         "owner",
                          name.session, name.call == 0 ? 3'000U : 0U,

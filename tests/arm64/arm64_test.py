@@ -66,7 +66,8 @@ def on_protocol(protocol):
 
 def the_simulator_finds_no_violation():
     for scenario in ("everything", "locks", "partitions", "spaces", "transactions", "zookeeper", "consul"):
-        report = json.loads(output("qemu-aarch64", "-L", SYSROOT, BUILD / "quorate-sim", "--seed", "1", "--scenario", scenario, "--json").splitlines()[0])
+        printed = output("qemu-aarch64", "-L", SYSROOT, BUILD / "quorate-sim", "--seed", "1", "--scenario", scenario, "--json")
+        report = json.loads(printed.splitlines()[0])
         assert report["ok"] and report["entries"] > 0, report
 
 

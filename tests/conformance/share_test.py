@@ -166,6 +166,28 @@ def a_stuck_function_holds_only_its_own_partition(library):
 
 
 @gateway_scenario
+def a_worker_that_waits_for_a_stuck_function_after_a_doubt_collects_no_partitions(library):
+    share, network = Share(library, 4), library.proxy()
+    first, successor = share.join(), library.start()
+    share.settle(first)
+    stuck = share.join(library.start(network.address), 2 * SHORT_TTL, mode="stuck")
+    share.settle(first, stuck)
+
+    stuck.may_be_stale = True  # On a busy machine, the doubt may turn into a loss.
+    network.silent = True
+    share.wait_for("the doubt", lambda: len(stuck.asked) == 2)
+    network.silent = False
+    network.cut()
+
+    freed = set(first.running)
+    first.driver("close-share")
+    second = share.join(successor)
+    share.wait_for("the freed partitions", lambda: freed <= set(second.running))
+    stuck.driver("unstick")
+    share.settle(stuck, second)
+
+
+@gateway_scenario
 def the_partitions_of_killed_paused_and_cut_off_workers_move_with_new_tokens(library):
     share, network, prefix = Share(library, 8), library.proxy(), library.name + "/"
     drivers = [library.start(), library.start(), library.start(), library.start(network.address)]
@@ -318,6 +340,7 @@ def a_profile_for_a_prefix_covers_only_the_shares_below_it():
 if __name__ == "__main__":
     run([only_the_necessary_partitions_move_when_workers_come_and_go, workers_in_different_languages_share_one_name,
          a_worker_without_a_partition_is_ready_and_takes_over, a_stuck_function_holds_only_its_own_partition,
+         a_worker_that_waits_for_a_stuck_function_after_a_doubt_collects_no_partitions,
          the_partitions_of_killed_paused_and_cut_off_workers_move_with_new_tokens, a_guard_admits_each_token_only_below_its_own_partition,
          a_failing_function_starts_again_with_the_same_token, another_number_of_partitions_is_refused_until_no_worker_remains,
          a_broken_worker_stops_its_functions_and_joins_again, many_partitions_need_few_connections_also_with_a_login,

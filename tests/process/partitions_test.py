@@ -107,6 +107,8 @@ def after_a_restore_no_partition_starts_until_the_former_workers_have_timed_out(
 
                 with post(at, "locks/hold", {"name": "p", "mode": "PARTITIONED", "places": 6, "ttl_ms": DAY_MS}) as waiter:
                     assert json.loads(waiter.readline())["result"]["ticket"]["state"] == "WAITING"
+                    shown = quorate("locks", "show", "p", "--endpoints", at).stdout
+                    assert "placeholder" in shown and "waits" in shown, shown
                     call(at, "locks/break", name="p", why="the former workers are gone")
                     assert json.loads(waiter.readline())["result"]["ticket"]["state"] == "HELD"
                     granted = call(at, "locks/list", name="p")["locks"][0]["holders"][0]["partitions"]

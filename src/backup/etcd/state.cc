@@ -193,7 +193,7 @@ Status EtcdState::ReadLocks() {
           small_.contains({Number(Table::kSession), Ordered(static_cast<std::uint64_t>(ticket->session))});
       if (holds && ticket->mode == coord::LockMode::kPartitioned) NeedLevel(coord::kPartitionsLevel);
       if (holds) Put(Number(Table::kLock), std::string(key), std::string(value));
-    } else if (!is(coord::LockRow::kCalls) && !is(coord::LockRow::kPartition)) {
+    } else if (!is(coord::LockRow::kCalls) && !is(coord::LockRow::kPartition) && !is(coord::LockRow::kLeavingWorker)) {
       Put(Number(Table::kLock), std::string(key), std::string(value));
     }
     return Status::Ok();

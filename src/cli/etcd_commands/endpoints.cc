@@ -67,6 +67,7 @@ Result<std::vector<EndpointClient>> MakeEndpointClients(const Invocation& call) 
   ASSIGN_OR_RETURN(const client::ClientOptions options, OptionsOf(call.connection));
   const std::vector<std::string_view> written = SplitList(call.connection.endpoints);
   std::vector<EndpointClient> clients;
+  clients.reserve(endpoints.size());
   for (const client::Endpoint& endpoint : endpoints) {
     clients.push_back({call.as_etcdctl ? std::string(written.at(clients.size())) : endpoint.ToString(),
                        std::make_unique<client::EtcdClient>(std::vector{endpoint}, options)});

@@ -116,7 +116,8 @@ Result<KeyInterval> ParseKeyInterval(const Invocation& call, std::string_view co
   if (prefix && from_key) {
     return Status::InvalidArgument("`--prefix` and `--from-key` cannot be set at the same time, choose one");
   }
-  if (arguments.size() > 1 && (prefix || from_key)) {
+  const bool has_end = arguments.size() > 1 && (call.as_etcdctl || !arguments[1].empty());
+  if (has_end && (prefix || from_key)) {
     return Status::InvalidArgument(
         "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
   }

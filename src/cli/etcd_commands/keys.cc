@@ -86,7 +86,16 @@ int PutKey(Invocation& call) {
       if (!lease.ok()) return FailRequest(call, lease.status());
       request->set_lease(lease->id());
     }
-    return PrintKeyResponse(call, client.Put(*request));
+    const Result<etcdserverpb::PutResponse> written = client.Put(*request);
+
+    // A script that repeats a refused put would otherwise pile up leases for a whole TTL.
+    const bool was_refused = !written.ok() && !client.effect_unknown() && !IsAway(written.status());
+    if (ttl_seconds > 0 && was_refused) {
+      etcdserverpb::LeaseRevokeRequest revoke;
+      revoke.set_id(request->lease());
+      static_cast<void>(client.LeaseRevoke(revoke));
+    }
+    return PrintKeyResponse(call, written);
   });
 }
 

@@ -75,7 +75,8 @@ Result<std::int64_t> ParseLeaseId(const std::string& text) {
 int GrantLease(Invocation& call) {
   const Result<std::int64_t> ttl = ParseInt(call.arguments[0], 10);
   if (!ttl.ok()) return FailUsage(call, "bad TTL (" + ttl.status().message() + ")");
-  const Result<std::int64_t> id = ParseLeaseId(call.flags.GetString("id"));
+  const std::string& id_text = call.flags.GetString("id");
+  const Result<std::int64_t> id = ParseLeaseId(id_text.empty() ? "0" : id_text);
   if (!id.ok()) return FailUsage(call, id.status());
 
   etcdserverpb::LeaseGrantRequest request;

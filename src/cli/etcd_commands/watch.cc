@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "cli/common/subprocess.h"
 #include "cli/data/kv_print.h"
 #include "cli/etcd_commands/key_requests.h"
@@ -172,7 +173,7 @@ int ReadWatchLines(const Invocation& call) {
     if (!input->ok()) return FailUsage(call, input->status().message(), kExitInvalidInput);
     const std::string& line = **input;
     const auto refuse = [&line](const std::string& why) {
-      PrintErrorLine("Invalid command " + line + " (" + why + ")");
+      PrintErrorLine(absl::StrCat("Invalid command ", line, " (", why, ")"));
     };
 
     const Result<std::vector<std::string>> words = SplitIntoWords(line, call.as_etcdctl);

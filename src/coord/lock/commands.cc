@@ -164,7 +164,7 @@ Result<LocksChanged> Execute(const ReleasePartitions& release, const Execution& 
   ASSIGN_OR_RETURN(const Ticket* worker, FindOwnTicket(release.ref, run));
   if (worker == nullptr) return LocksChanged{0};
 
-  const LocksChanged released{run.state.locks.GiveBack(*worker, release.tokens)};
+  const LocksChanged released{run.state.locks.GiveBack(*worker, release)};
   run.GrantFreedLocks();
   return released;
 }

@@ -47,7 +47,8 @@ inline constexpr auto kFields<RenewLock> = std::tuple(&RenewLock::ref);
 template <>
 inline constexpr auto kFields<ReleaseLock> = std::tuple(&ReleaseLock::ref);
 template <>
-inline constexpr auto kFields<ReleasePartitions> = std::tuple(&ReleasePartitions::ref, &ReleasePartitions::tokens);
+inline constexpr auto kFields<ReleasePartitions> = std::tuple(
+    &ReleasePartitions::ref, &ReleasePartitions::tokens, &ReleasePartitions::leaving, &ReleasePartitions::after_token);
 template <>
 inline constexpr auto kFields<BreakLock> =
     std::tuple(&BreakLock::lock, &BreakLock::ticket, &BreakLock::actor, &BreakLock::reason);

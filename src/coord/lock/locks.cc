@@ -154,12 +154,20 @@ void Locks::End(TicketId id, Status reason) {
   if (idle && sessions_.Close({AsSession(ended.session)}).ok()) OnSessionEnded(ended.session);
 }
 
-std::size_t Locks::GiveBack(const Ticket& worker, const std::vector<Revision>& tokens) {
+std::size_t Locks::GiveBack(const Ticket& worker, const ReleasePartitions& release) {
+  if (!IsWorker(worker)) return 0;
+  std::vector<Revision> tokens = release.tokens;
+  if (release.leaving) {
+    partitions_.MarkLeaving(worker);
+    for (const Partition& unheard : partitions_.AssignmentOf(worker, release.after_token).partitions)
+      tokens.push_back(unheard.token);
+  }
+
   std::size_t count = 0;
   for (const Revision token : tokens) {
     if (partitions_.GiveBack(worker, token)) ++count;
   }
-  if (count != 0) locks_to_grant_.insert(worker.lock);
+  locks_to_grant_.insert(worker.lock);
   return count;
 }
 

@@ -64,8 +64,8 @@ class Locks {
   Result<TicketState> Acquire(const AcquireLock& request, const std::string& user, std::uint64_t now_ns);
   // Ends a ticket. `reason` is OK for a normal release.
   void End(TicketId id, Status reason);
-  // Takes the partitions with these tokens from `worker`, and returns how many of them it held.
-  std::size_t GiveBack(const Ticket& worker, const std::vector<Revision>& tokens);
+  // Takes the released partitions from `worker`, and returns how many of them it held.
+  std::size_t GiveBack(const Ticket& worker, const ReleasePartitions& release);
   // Ends a bounded number of waiters whose deadline has passed, and returns their number.
   std::size_t ExpireWaits(std::uint64_t now_ns);
   void OnSessionEnded(std::int64_t session);

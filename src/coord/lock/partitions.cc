@@ -28,6 +28,16 @@ void Partitions::Load(const std::map<TicketId, Ticket>& tickets) {
     owners_.emplace(token, owner);
     return true;
   });
+  leaving_rows_.Load([&](std::string_view key, bool leaving) {
+    const auto ticket = tickets.find(Reader(key).GetOrdered64());
+    if (!leaving || ticket == tickets.end() || key != OrderedNumber(ticket->first) || !IsWorker(ticket->second))
+      return false;
+
+    Pool& pool = pools_.at(ticket->second.lock);
+    pool.workers.at(ticket->first).leaving = true;
+    ++pool.leaving_count;
+    return true;
+  });
   for (auto& [lock, pool] : pools_) UpdateQuotas(&pool);
 }
 
@@ -43,11 +53,28 @@ void Partitions::AddWorker(const Ticket& worker) {
   pool.workers_changed = true;
 }
 
+void Partitions::MarkLeaving(const Ticket& worker) {
+  Pool& pool = pools_.at(worker.lock);
+  Worker& leaver = pool.workers.at(worker.id);
+  if (leaver.leaving) return;
+
+  leaving_rows_.Put(OrderedNumber(worker.id), nullptr, true);
+  leaver.leaving = true;
+  leaver.quota = 0;
+  ++pool.leaving_count;
+  pool.below_quota.erase(worker.id);
+  pool.workers_changed = true;
+}
+
 void Partitions::RemoveWorker(const Ticket& worker) {
   Pool& pool = pools_.at(worker.lock);
   const auto& held = pool.workers.at(worker.id).partitions;
   while (!held.empty()) GiveBack(worker, held.rbegin()->first);
 
+  if (pool.workers.at(worker.id).leaving) {
+    leaving_rows_.Erase(OrderedNumber(worker.id), true);
+    --pool.leaving_count;
+  }
   pool.workers.erase(worker.id);
   pool.below_quota.erase(worker.id);
   pool.workers_changed = true;
@@ -70,7 +97,7 @@ bool Partitions::GiveBack(const Ticket& worker, Revision token) {
 
 std::vector<TicketId> Partitions::Assign(const std::string& lock, const std::function<Revision()>& next_token) {
   const auto entry = pools_.find(lock);
-  if (entry == pools_.end()) return {};
+  if (entry == pools_.end() || entry->second.leaving_count == entry->second.workers.size()) return {};
   Pool& pool = entry->second;
   std::vector<TicketId> changed = pool.workers_changed ? UpdateQuotas(&pool) : std::vector<TicketId>();
 
@@ -92,12 +119,15 @@ std::vector<TicketId> Partitions::Assign(const std::string& lock, const std::fun
 
 std::vector<TicketId> Partitions::UpdateQuotas(Pool* pool) {
   pool->workers_changed = false;
-  const std::size_t share = pool->size / pool->workers.size();
-  const std::size_t larger_shares = pool->size % pool->workers.size();
+  const std::size_t staying_count = pool->workers.size() - pool->leaving_count;
+  if (staying_count == 0) return {};
+  const std::size_t share = pool->size / staying_count;
+  const std::size_t larger_shares = pool->size % staying_count;
 
   std::vector<TicketId> above_quota;
   std::size_t rank = 0;
   for (auto& [id, worker] : pool->workers) {
+    if (worker.leaving) continue;
     const std::size_t quota = rank < larger_shares ? share + 1 : share;
     const std::size_t before = std::exchange(worker.quota, quota);
     if (quota == 0 && before == 0) break;  // Quotas never rise with the rank, so the other workers have none either.

@@ -117,6 +117,27 @@ TEST_F(PartitionsTest, EveryEndOfAWorkerMovesItsPartitionsAndInvalidatesItsToken
   }
 }
 
+TEST_F(PartitionsTest, LeavingWorkerKeepsOnlyThePartitionsThatItStillRuns) {
+  const Ticket leaver = Join(1, 4);
+  const Ticket other = Join(2, 4);
+  Obey(leaver);
+  const std::vector<Partition> known = AssignmentOf(leaver).partitions;
+  Release(other);  // The leaver gets these two partitions, but never hears of them.
+
+  const ReleasePartitions leave{RefOf(leaver), {known[1].token}, /*leaving=*/true, /*after_token=*/known[1].token};
+  EXPECT_EQ(std::get<LocksChanged>(Apply(leave).body).count, 3u);
+  m_.Reopen();
+  EXPECT_EQ(std::get<LocksChanged>(Apply(leave).body).count, 0u);
+
+  const Ticket successor = Join(2, 4);
+  EXPECT_EQ(AssignmentOf(leaver).partitions, std::vector{known[0]});
+  EXPECT_EQ(AssignmentOf(leaver).stop_from, known[0].token);
+  EXPECT_EQ(AssignmentOf(successor).partitions.size(), 3u);
+  Release(leaver);
+  m_.Reopen();
+  EXPECT_EQ(AssignmentOf(successor).partitions.size(), 4u);
+}
+
 TEST_F(PartitionsTest, ReleaseIgnoresRepeatedAndForeignTokens) {
   const Ticket first = Join(1, 2);
   const Ticket second = Join(2, 2);

@@ -27,6 +27,7 @@ enum class LockRow : char {
   kPartition = 'p',        // token -> PartitionOwner
   kCalls = 's',            // session -> UsedCalls
   kTicket = 't',           // id -> Ticket
+  kLeavingWorker = 'w',    // ticket id -> true
 };
 
 struct Guard {

@@ -104,6 +104,8 @@ struct ReleaseLock {
 struct ReleasePartitions {
   TicketRef ref;
   std::vector<Revision> tokens;
+  bool leaving = false;      // The worker wants no further partitions.
+  Revision after_token = 0;  // A leaving worker also gives back all higher tokens, of which it has not heard.
 };
 struct BreakLock {
   std::string lock;

@@ -66,8 +66,10 @@ Result<LocksChanged> LockModel::Run(const coord::ReleasePartitions& release) {
   const Ticket* worker = Find(release.ref);
   if (worker == nullptr) return LocksChanged{0};
   if (worker->session != release.ref.session) return Status(StatusCode::kPermissionDenied, "");
+  if (release.leaving) leaving_.insert(worker->id);
   return LocksChanged{std::erase_if(partitions_, [&](const auto& grant) {
-    return grant.second.worker == worker->id && std::ranges::contains(release.tokens, grant.first);
+    const bool is_unheard = release.leaving && grant.first > release.after_token;
+    return grant.second.worker == worker->id && (is_unheard || std::ranges::contains(release.tokens, grant.first));
   })};
 }
 
@@ -127,7 +129,7 @@ void LockModel::AfterCommand() {
   std::erase_if(partitions_, [this](const auto& grant) { return !tickets_.contains(grant.second.worker); });
   std::set<std::string> partitioned_locks;
   for (const auto& [id, ticket] : tickets_) {
-    if (ticket.mode == LockMode::kPartitioned) partitioned_locks.insert(ticket.lock);
+    if (ticket.mode == LockMode::kPartitioned && !leaving_.contains(id)) partitioned_locks.insert(ticket.lock);
   }
   for (const std::string& lock : partitioned_locks) AssignPartitions(lock);
 }
@@ -153,7 +155,7 @@ void LockModel::AssignPartitions(const std::string& lock) {
 std::size_t LockModel::QuotaOf(const Ticket& worker) const {
   const std::vector<coord::TicketId> workers = WorkersOf(worker.lock);
   std::size_t quota = 0;
-  for (std::size_t card = 0; card < worker.places; ++card) {
+  for (std::size_t card = 0; card < worker.places && !workers.empty(); ++card) {
     if (workers[card % workers.size()] == worker.id) ++quota;
   }
   return quota;
@@ -162,9 +164,13 @@ std::size_t LockModel::QuotaOf(const Ticket& worker) const {
 std::vector<coord::TicketId> LockModel::WorkersOf(const std::string& lock) const {
   std::vector<coord::TicketId> workers;
   for (const auto& [id, ticket] : tickets_) {
-    if (ticket.lock == lock) workers.push_back(id);
+    if (ticket.lock == lock && !leaving_.contains(id)) workers.push_back(id);
   }
   return workers;
+}
+
+bool LockModel::HasLeavingWorker() const {
+  return std::ranges::any_of(tickets_, [this](const auto& ticket) { return leaving_.contains(ticket.first); });
 }
 
 coord::Assignment LockModel::AssignmentOf(coord::TicketId worker) const {

@@ -48,7 +48,8 @@ class LockModel {
   // Returns the worker and number of the partition that was granted with `token`, even if that grant has ended.
   std::optional<coord::PartitionOwner> GrantOf(Revision token) const;
   coord::Assignment AssignmentOf(coord::TicketId worker) const;
-  std::vector<coord::TicketId> WorkersOf(const std::string& lock) const;  // Oldest first.
+  std::vector<coord::TicketId> WorkersOf(const std::string& lock) const;  // Oldest first, without the leaving ones.
+  bool HasLeavingWorker() const;
   bool WasBroken(coord::TicketId ticket) const { return broken_.contains(ticket); }
 
  private:
@@ -68,6 +69,7 @@ class LockModel {
   std::set<std::pair<std::string, std::string>> guards_;    // (lock, prefix)
   std::map<coord::TicketId, Revision> tokens_;
   std::set<coord::TicketId> broken_;
+  std::set<coord::TicketId> leaving_;
   std::map<Revision, coord::PartitionOwner> partitions_;  // The current grants, by token.
   std::map<Revision, coord::PartitionOwner> all_grants_;
 };

@@ -52,9 +52,11 @@ void PartitionWorkers::DoRandomAction(Worker& worker) {
   }
   if (is_joining) return;
 
-  if (draw < 2) {
+  if (worker->leaving && worker->running.empty()) {
     worker->ended = true;
     Propose({{}, coord::ReleaseLock{worker->ticket}});
+  } else if (draw < 2) {
+    BeginToLeave(*worker);
   } else if (draw < 3) {
     Propose({{}, coord::BreakLock{kPartitionedLock, worker->ticket.ticket, "operator", "it hangs"}});
   } else if (draw < 8) {
@@ -108,7 +110,7 @@ void PartitionWorkers::Follow(const Worker& worker) {
 
 // A wait is never cancelled. If a member fails to answer it, Machine::accounts shows that at the end of the run.
 void PartitionWorkers::Await(const Worker& worker, Member& member) {
-  if (worker->ended) return;
+  if (worker->ended || worker->leaving) return;
   const std::uint64_t wait_number = ++worker->wait_number;
   const coord::AwaitTicket query{.lock = kPartitionedLock, .ticket = worker->ticket.ticket, .cursor = worker->cursor};
   member.backend().Read({}, query, [this, worker, &member, wait_number](const Result<coord::Answer>& answer) {
@@ -139,6 +141,13 @@ void PartitionWorkers::OnAssignment(Membership& worker, const coord::Assignment&
   }
 }
 
+void PartitionWorkers::BeginToLeave(Membership& worker) {
+  worker.leaving = true;
+  ++worker.wait_number;
+  worker.stopping.clear();
+  for (const auto& [token, number] : worker.running) worker.stopping.push_back(token);
+}
+
 void PartitionWorkers::StopAndRelease(const Worker& worker) {
   std::erase_if(worker->stopping, [&](Revision token) {
     if (random_.Chance(300)) return false;
@@ -146,9 +155,9 @@ void PartitionWorkers::StopAndRelease(const Worker& worker) {
     worker->stopped.push_back(token);
     return true;
   });
-  if (worker->stopped.empty()) return;
+  if (worker->stopped.empty() && !worker->leaving) return;
 
-  Propose({{}, coord::ReleasePartitions{worker->ticket, worker->stopped}},
+  Propose({{}, coord::ReleasePartitions{worker->ticket, worker->stopped, worker->leaving, worker->cursor.newest_token}},
           [worker, sent = worker->stopped](const coord::CommandOutcome& outcome) {
             if (!outcome.status.ok()) return;
             std::erase_if(worker->stopped, [&sent](Revision token) { return std::ranges::contains(sent, token); });
@@ -218,7 +227,7 @@ void PartitionWorkers::CheckWakeUp(const Worker& worker, Member& member, std::ui
 void PartitionWorkers::CheckBalance() {
   const LockModel& model = cluster_.monitor().model().locks();
   const std::vector<coord::TicketId> tickets = model.WorkersOf(kPartitionedLock);
-  if (tickets.empty()) return;
+  if (tickets.empty() || model.HasLeavingWorker()) return;
 
   std::vector<std::size_t> shares;
   std::size_t owned = 0;

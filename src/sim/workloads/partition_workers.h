@@ -34,6 +34,7 @@ class PartitionWorkers {
   // One ticket of a worker, from the request to join until the worker gives it up.
   struct Membership {
     coord::TicketRef ticket;
+    bool leaving = false;  // It stops all partitions, and then releases its ticket.
     bool ended = false;
     std::uint64_t safe_until_ns = 0;  // The worker may run its partitions until then.
     coord::AssignmentCursor cursor;
@@ -53,6 +54,7 @@ class PartitionWorkers {
   void Follow(const Worker& worker);
   void Await(const Worker& worker, Member& member);
   void OnAssignment(Membership& worker, const coord::Assignment& news);
+  static void BeginToLeave(Membership& worker);
   void StopAndRelease(const Worker& worker);
   void Write(const Membership& worker);
 

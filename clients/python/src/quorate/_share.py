@@ -14,8 +14,6 @@ from ._session import LockState
 from ._tickets import LockOptions, Ticket
 from ._values import Json, Token
 
-RELEASED_TOKENS_MAX = 16_384
-
 
 class PartitionToken(Token):
     """The fencing token of one partition. It equals the plain Token with its lock and number, and a copy or a pickle is that Token.
@@ -54,7 +52,8 @@ class Share(LockRecipe):
         # The state of the current ticket.
         self._stack: list[tuple[int, asyncio.Task[None]]] = []  # The partitions that the server has not asked back, by rising token.
         self._highest_token = 0
-        self._unreleased: list[int] = []  # The tokens that the server has asked back, and whose functions have returned.
+        self._is_leaving = False
+        self._unreleased: list[int] = []  # The tokens to give back, whose functions have returned.
         self._has_unreleased = asyncio.Event()
 
     def partitions(self) -> list[int]:
@@ -72,16 +71,18 @@ class Share(LockRecipe):
 
     async def _run_once(self) -> None:
         async with self._holding_lock() as ticket:
-            self._highest_token, self._unreleased = 0, []
+            self._highest_token, self._is_leaving, self._unreleased = 0, False, []
+            self._has_unreleased.clear()
             releasing = spawn(self._release_partitions(ticket))
             following = self._following = spawn(self._follow(ticket))
             try:
                 await asyncio.wait([following])
             finally:
                 self._stop_functions()
-                self._is_connected = False
+                self._is_connected, self._is_leaving = False, True
+                self._has_unreleased.set()  # The server must learn of the leaving even if no function returns.
                 while self._stack:
-                    self._stack.pop()[1].cancel()
+                    self._give_back(*self._stack.pop())
                 try:
                     await self._wait_for_functions()
                 finally:
@@ -174,14 +175,17 @@ class Share(LockRecipe):
         backoff = Backoff()
         while await self._has_unreleased.wait():
             self._has_unreleased.clear()
-            while tokens := self._unreleased[:RELEASED_TOKENS_MAX]:
-                try:
-                    await self._core.cluster.call("locks/release-partitions", {**ticket.reference(), "tokens": tokens}, Effect.DEDUPLICATED)
-                except QuorateError as error:
-                    self._report_failure(error)
-                    await backoff.pause()
-                    continue
-                del self._unreleased[:len(tokens)]
-                backoff = Backoff()
-                if self._is_connected:
-                    self._set_working()
+            tokens = self._unreleased.copy()
+            body = {**ticket.reference(), "tokens": tokens, "leaving": self._is_leaving, "after_token": self._highest_token}
+            try:
+                await self._core.cluster.call("locks/release-partitions", body, Effect.DEDUPLICATED)
+            except QuorateError as error:
+                self._report_failure(error)
+                await backoff.pause()
+                self._has_unreleased.set()
+                continue
+
+            del self._unreleased[:len(tokens)]
+            backoff = Backoff()
+            if self._is_connected:
+                self._set_working()

@@ -39,6 +39,7 @@ std::string FormatTimeSpan(std::uint64_t ms) {
 
 std::string ModeText(const v1::Ticket& ticket) {
   const std::string mode = EnumToKebabCase(v1::LockMode_Name(ticket.mode()));
+  if (ticket.mode() == v1::PARTITIONED && ticket.places() == 0) return "placeholder";  // For a worker, after a restore.
   const bool has_places = ticket.mode() == v1::SEMAPHORE || ticket.mode() == v1::PARTITIONED;
   return has_places ? mode + "/" + std::to_string(ticket.places()) : mode;
 }
@@ -182,7 +183,7 @@ std::string GuardText(const std::string& prefix) {
 }
 
 bool IsPartitioned(const v1::Lock& lock) {
-  return !lock.holders().empty() && lock.holders(0).mode() == v1::PARTITIONED;
+  return !lock.holders().empty() && lock.holders(0).mode() == v1::PARTITIONED && lock.holders(0).places() != 0;
 }
 
 void PrintLocks(const v1::ListLocksResponse& list, bool json) {

@@ -11,6 +11,7 @@ namespace quorate::cli {
 // Formats a guarded prefix for display, for example as "znode:/a" if it stands for a znode subtree.
 std::string GuardText(const std::string& prefix);
 
+// Returns false while placeholders hold the lock after a restore. It is then shown as a plain lock, with its waiters.
 bool IsPartitioned(const v1::Lock& lock);
 
 void PrintLocks(const v1::ListLocksResponse& list, bool json);   // One line per lock, and one per worker.

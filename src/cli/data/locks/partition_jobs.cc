@@ -8,7 +8,7 @@ namespace {
 
 constexpr auto kPartitionRestartPause = std::chrono::seconds(1);
 constexpr auto kPartitionReleasePause = std::chrono::seconds(1);
-// A longer burst could fill the socket to the warden, and delay the next extension of its deadline.
+// A longer burst could fill the socket to the runner, and delay the next extension of its deadline.
 constexpr int kPartitionStartsPerTurnMax = 128;
 
 }  // namespace

@@ -17,16 +17,18 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <string_view>
 #include <utility>
 
+#include "base/quantities.h"
 #include "client/boot_time.h"
 #include "node/process/parent_exit.h"
 
 namespace quorate::cli {
 namespace {
 
-// A message from the parent to the warden. End of file on the socket means Stop.
-struct WardenOrder {
+// A message from the parent to the runner. End of file on the socket means Stop.
+struct RunnerOrder {
   enum class Kind { kAllowUntil, kStart, kSignal, kStopFrom };
   Kind kind = Kind::kAllowUntil;
   std::chrono::nanoseconds deadline{0};
@@ -35,7 +37,7 @@ struct WardenOrder {
   int signal = 0;
 };
 
-// A message from a reaper to the warden.
+// A message from a reaper to the runner.
 struct CommandExit {
   pid_t reaper = 0;
   int status = 0;
@@ -63,11 +65,12 @@ class ProcessTree {
     std::error_code error;
     for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end;
          entry.increment(error)) {
-      const pid_t pid = std::atoi(entry->path().filename().c_str());
+      const pid_t pid = ParseLeadingInteger<pid_t>(entry->path().filename().native());
       std::string stat;
       if (pid <= 0 || !std::getline(std::ifstream(entry->path() / "stat"), stat, '\0')) continue;
-      pid_t parent = 0;
-      if (std::sscanf(stat.c_str() + (stat.rfind(')') + 1), " %*c %d", &parent) == 1) children_.emplace(parent, pid);
+      // The name ends with the last parenthesis. The state, which is one letter, and the parent follow.
+      const std::size_t parent_offset = std::min(stat.rfind(')') + std::strlen(") S "), stat.size());
+      children_.emplace(ParseLeadingInteger<pid_t>(std::string_view(stat).substr(parent_offset)), pid);
     }
   }
 
@@ -126,9 +129,9 @@ void SendCommandExit(int pipe, const CommandExit& exit) {
   if (::write(pipe, &exit, sizeof exit) < 0) ::_exit(1);
 }
 
-// Exits with 0 once no process of the job is left. The warden sends a signal for the command as the value of SIGRTMIN.
-[[noreturn]] void ReaperMain(const JobSettings& settings, const WardenOrder& start, pid_t warden, int exit_pipe) {
-  if (!server::SignalOnParentExit(warden, SIGKILL)) ::_exit(1);
+// Exits with 0 once no process of the job is left. The runner sends a signal for the command as the value of SIGRTMIN.
+[[noreturn]] void ReaperMain(const JobSettings& settings, const RunnerOrder& start, pid_t runner, int exit_pipe) {
+  if (!server::SignalOnParentExit(runner, SIGKILL)) ::_exit(1);
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   ::setenv("QUORATE_FENCING_TOKEN", std::to_string(start.token).c_str(), 1);
   if (start.partition) ::setenv("QUORATE_PARTITION", std::to_string(*start.partition).c_str(), 1);
@@ -161,12 +164,12 @@ void SendCommandExit(int pipe, const CommandExit& exit) {
   }
 }
 
-// ---- The warden
+// ---- The runner
 
-// Warden starts and stops the jobs. It runs in its own process, with all signals blocked.
-class Warden {
+// JobRunner starts and stops the jobs. It runs in its own process, with all signals blocked.
+class JobRunner {
  public:
-  Warden(int socket, JobSettings settings) : socket_(socket), settings_(std::move(settings)) {}
+  JobRunner(int socket, JobSettings settings) : socket_(socket), settings_(std::move(settings)) {}
 
   // Returns when it has been stopped or the deadline is near, and all jobs have ended.
   void Run() {
@@ -177,7 +180,7 @@ class Warden {
     if (signal_fd_ < 0 || ::pipe2(exit_pipe_, O_CLOEXEC) != 0) return;
     ::fcntl(exit_pipe_[0], F_SETFL, O_NONBLOCK);
 
-    WardenOrder first;
+    RunnerOrder first;
     if (::recv(socket_, &first, sizeof first, 0) <= 0) return;
     deadline_ = first.deadline;
 
@@ -225,21 +228,21 @@ class Warden {
   }
 
   void ReadOrders() {
-    WardenOrder order;
+    RunnerOrder order;
     ssize_t received = 0;
     while ((received = ::recv(socket_, &order, sizeof order, MSG_DONTWAIT)) > 0) {
       switch (order.kind) {
-        case WardenOrder::Kind::kAllowUntil:
+        case RunnerOrder::Kind::kAllowUntil:
           if (!stopping_) deadline_ = std::max(deadline_, order.deadline);
           break;
-        case WardenOrder::Kind::kStart:
+        case RunnerOrder::Kind::kStart:
           queued_.push_back(order);
           break;
-        case WardenOrder::Kind::kSignal:
+        case RunnerOrder::Kind::kSignal:
           StartQueuedJobs();  // The signal is also meant for a job that was ordered just before.
           for (const auto& [reaper, job] : running_) ::sigqueue(reaper, SIGRTMIN, {.sival_int = order.signal});
           break;
-        case WardenOrder::Kind::kStopFrom:
+        case RunnerOrder::Kind::kStopFrom:
           StopFrom(order.token);
           break;
       }
@@ -257,12 +260,12 @@ class Warden {
     }
   }
 
-  void StartJob(const WardenOrder& start) {
-    const pid_t warden = ::getpid();
+  void StartJob(const RunnerOrder& start) {
+    const pid_t runner = ::getpid();
     const pid_t reaper = ::fork();
     if (reaper == 0) {
       ::close(socket_);
-      ReaperMain(settings_, start, warden, exit_pipe_[1]);
+      ReaperMain(settings_, start, runner, exit_pipe_[1]);
     }
     if (reaper < 0) {
       unsent_ends_.push_back({start.token, ReportStartFailure(settings_)});
@@ -270,8 +273,8 @@ class Warden {
     }
     running_.emplace(reaper, Job{.end = {start.token, std::nullopt}});
 
-    // Signals that suspend or kill the caller's process group must not reach the warden. If more commands will follow,
-    // the warden stays in the session, because they could not join that group from another session.
+    // Signals that suspend or kill the caller's process group must not reach the runner. If more commands will follow,
+    // the runner stays in the session, because they could not join that group from another session.
     if (start.partition) {
       ::setpgid(0, 0);
     } else {
@@ -287,8 +290,8 @@ class Warden {
     for (auto& [reaper, job] : running_) {
       if (job.end.token >= token) StopJob(job);
     }
-    const auto is_cancelled = [token](const WardenOrder& start) { return start.token >= token; };
-    for (const WardenOrder& start : queued_) {
+    const auto is_cancelled = [token](const RunnerOrder& start) { return start.token >= token; };
+    for (const RunnerOrder& start : queued_) {
       if (is_cancelled(start)) unsent_ends_.push_back({start.token, std::nullopt});
     }
     std::erase_if(queued_, is_cancelled);
@@ -312,13 +315,13 @@ class Warden {
         continue;
       }
       job.got_sigterm = true;
-      // The reaper must outlive the command. If a child of the warden left the caller's process group, the kernel could
+      // The reaper must outlive the command. If a child of the runner left the caller's process group, the kernel could
       // take that group for newly orphaned, and send it SIGHUP.
       const bool has_processes = tree->SignalDescendants(reaper, SIGKILL);
       ::kill(reaper, has_processes ? SIGCONT : SIGKILL);
     }
 
-    // The warden adopts the processes of a killed reaper. It cannot tell their jobs apart, so those jobs end together.
+    // The runner adopts the processes of a killed reaper. It cannot tell their jobs apart, so those jobs end together.
     if (killed_.empty()) return;
     if (!tree) tree.emplace();
     const auto is_reaper = [this](pid_t pid) { return running_.contains(pid); };
@@ -361,23 +364,23 @@ class Warden {
   bool stopping_ = false;  // The deadline is final, and no job starts.
 
   // A job passes through these in order. It skips killed_ unless its reaper is killed.
-  std::deque<WardenOrder> queued_;
+  std::deque<RunnerOrder> queued_;
   std::map<pid_t, Job> running_;  // Indexed by the reaper.
   std::deque<Supervisor::JobEnd> killed_;
   std::deque<Supervisor::JobEnd> unsent_ends_;
 };
 
-[[noreturn]] void WardenMain(int socket, JobSettings settings) {
+[[noreturn]] void RunnerMain(int socket, JobSettings settings) {
   sigset_t all;
   sigfillset(&all);
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   ::prctl(PR_SET_NAME, "lock-warden");  // Survive `killall quorate`, in order to clean up.
-  Warden(socket, std::move(settings)).Run();
+  JobRunner(socket, std::move(settings)).Run();
   ::_exit(0);
 }
 
-void SendToWarden(int socket, const WardenOrder& order) {
+void SendToRunner(int socket, const RunnerOrder& order) {
   while (::send(socket, &order, sizeof order, MSG_NOSIGNAL) < 0 && errno == EINTR) continue;
 }
 
@@ -398,7 +401,7 @@ Status Supervisor::Fork(const std::vector<std::string>& command, std::chrono::na
   pid_ = ::fork();
   if (pid_ == 0) {
     ::close(sockets[0]);
-    WardenMain(sockets[1], {command, grace, mask, ::getpgrp()});
+    RunnerMain(sockets[1], {command, grace, mask, ::getpgrp()});
   }
   ::close(sockets[1]);
   return pid_ > 0 ? Status::Ok() : Status::Internal(std::string("fork: ") + std::strerror(errno));
@@ -410,19 +413,19 @@ Supervisor::~Supervisor() {
 }
 
 void Supervisor::AllowUntil(std::chrono::nanoseconds deadline) {
-  SendToWarden(socket_, {.kind = WardenOrder::Kind::kAllowUntil, .deadline = deadline});
+  SendToRunner(socket_, {.kind = RunnerOrder::Kind::kAllowUntil, .deadline = deadline});
 }
 
 void Supervisor::Start(std::int64_t token, std::optional<std::uint32_t> partition) {
-  SendToWarden(socket_, {.kind = WardenOrder::Kind::kStart, .token = token, .partition = partition});
+  SendToRunner(socket_, {.kind = RunnerOrder::Kind::kStart, .token = token, .partition = partition});
 }
 
 void Supervisor::Signal(int signal) {
-  SendToWarden(socket_, {.kind = WardenOrder::Kind::kSignal, .signal = signal});
+  SendToRunner(socket_, {.kind = RunnerOrder::Kind::kSignal, .signal = signal});
 }
 
 void Supervisor::StopFrom(std::int64_t token) {
-  SendToWarden(socket_, {.kind = WardenOrder::Kind::kStopFrom, .token = token});
+  SendToRunner(socket_, {.kind = RunnerOrder::Kind::kStopFrom, .token = token});
 }
 
 void Supervisor::Stop() {
@@ -434,7 +437,7 @@ std::vector<Supervisor::JobEnd> Supervisor::TakeEnds() {
   for (;;) {
     JobEnd end;
     const ssize_t received = ::recv(socket_, &end, sizeof end, MSG_DONTWAIT);
-    if (received < 0 && errno == ECONNRESET) continue;  // Reported once if the warden left messages unread.
+    if (received < 0 && errno == ECONNRESET) continue;  // Reported once if the runner left messages unread.
     if (received == 0) has_exited_ = true;
     if (received <= 0) return ends;
     ends.push_back(end);
@@ -446,7 +449,7 @@ void Supervisor::Finish() {
   Stop();
   int status = 0;
   ::waitpid(std::exchange(pid_, -1), &status, 0);
-  if (status != 0) KillDescendants();  // The warden was killed, and its orphans are our children.
+  if (status != 0) KillDescendants();  // The runner was killed, and its orphans are our children.
 }
 
 }  // namespace quorate::cli

@@ -32,7 +32,10 @@ coord::TicketRef FromWire(const v1::TicketRequest& wire) {
 }
 
 coord::ReleasePartitions FromWire(const v1::ReleasePartitionsRequest& wire) {
-  return {.ref = {wire.name(), wire.session(), wire.ticket()}, .tokens = {wire.tokens().begin(), wire.tokens().end()}};
+  return {.ref = {wire.name(), wire.session(), wire.ticket()},
+          .tokens = {wire.tokens().begin(), wire.tokens().end()},
+          .leaving = wire.leaving(),
+          .after_token = wire.after_token()};
 }
 
 coord::LocksQuery FromWire(const v1::ListLocksRequest& wire) {

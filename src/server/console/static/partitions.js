@@ -9,8 +9,8 @@ import {count, duration, hexId} from "./format.js";
 
 const WORKERS_SHOWN = 1000, RANGES_SHOWN = 4;
 
-/** @param {any} lock */
-export const isPartitioned = lock => lock.holders?.[0]?.mode === "PARTITIONED";
+/** A restore's placeholders have no places, and are shown as plain holders. @param {any} lock */
+export const isPartitioned = lock => lock.holders?.[0]?.mode === "PARTITIONED" && Boolean(lock.holders[0].places);
 /** @param {any} worker @returns {Partition[]} */
 const partitionsOf = worker => worker.partitions ?? [];
 /** @param {any} worker @param {Partition} partition */

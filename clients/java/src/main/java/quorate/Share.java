@@ -69,6 +69,7 @@ public final class Share extends Recipe {
   private final class Assignment {
     private final FencedLock lock;
     private final Limit limit = lifetime.within(Limit.FOREVER); // Cancelled when all must stop.
+    private final Limit releases = cluster.limit(Limit.FOREVER); // Cancelled when all have stopped.
     private final Runnable tick = this::tick;
     // The partitions that the cluster has not asked for, in the order of their tokens.
     private final Deque<Partition> kept = new ConcurrentLinkedDeque<>();
@@ -77,8 +78,10 @@ public final class Share extends Recipe {
     private int failures;
     private volatile boolean releaseFails;
 
-    // The monitor guards these two.
+    // The monitor guards these.
     private JsonArray unreleased = new JsonArray();
+    private boolean isLeaving;
+    private boolean releaseIsDue;
     private boolean releasing;
 
     Assignment(FencedLock lock) {
@@ -103,7 +106,9 @@ public final class Share extends Recipe {
         }
       } finally {
         stopAll();
+        leave();
         unfinished.forEach(CompletableFuture::join);
+        releases.cancel();
       }
     }
 
@@ -165,9 +170,7 @@ public final class Share extends Recipe {
       }
 
       while (!kept.isEmpty() && kept.getLast().token.number() >= stopFrom) {
-        Partition partition = kept.removeLast();
-        partition.stop();
-        partition.finished.thenRun(() -> release(partition.token.number()));
+        giveBack(kept.removeLast());
       }
 
       for (JsonObject granted : Json.objects(changes, "granted")) {
@@ -188,41 +191,66 @@ public final class Share extends Recipe {
       finished.thenRun(() -> unfinished.remove(finished));
     }
 
+    private void giveBack(Partition partition) {
+      partition.stop();
+      partition.finished.thenRun(() -> release(partition.token.number()));
+    }
+
+    /** The server must learn of the leaving even if no function returns. */
+    private void leave() {
+      synchronized (this) {
+        isLeaving = true;
+        startRelease();
+      }
+      kept.forEach(this::giveBack);
+    }
+
     /** Gives a partition back. One request is in flight, and the next has all that stop meanwhile. */
     private synchronized void release(long token) {
       unreleased.add(String.valueOf(token));
+      startRelease();
+    }
+
+    private synchronized void startRelease() {
+      releaseIsDue = true;
       if (!releasing) {
         cluster.workers.execute(this::confirmReleases);
         releasing = true;
       }
     }
 
-    private synchronized JsonArray takeUnreleased() {
-      JsonArray tokens = unreleased;
+    /** Returns null if no request is due. */
+    private synchronized JsonObject takeRelease() {
+      releasing = releaseIsDue;
+      if (!releaseIsDue) {
+        return null;
+      }
+
+      JsonObject request = Json.object(
+          "name", name, "ticket", lock.ticket, "session", lock.lease(), "tokens", unreleased);
       unreleased = new JsonArray();
-      releasing = !tokens.isEmpty();
-      return tokens;
+      releaseIsDue = false;
+      return isLeaving ? Json.add(request, "leaving", true, "after_token", highestToken) : request;
     }
 
     private void confirmReleases() {
-      for (JsonArray tokens = takeUnreleased(); !tokens.isEmpty(); tokens = takeUnreleased()) {
-        confirmRelease(Json.object(
-            "name", name, "ticket", lock.ticket, "session", lock.lease(), "tokens", tokens));
+      for (JsonObject request = takeRelease(); request != null; request = takeRelease()) {
+        confirmRelease(request);
       }
     }
 
-    /** If all functions must stop, it gives up, because releasing the ticket covers the request. */
+    /** Once all functions have stopped, it gives up, because releasing the ticket covers the request. */
     private void confirmRelease(JsonObject request) {
-      for (int attempt = 0; !limit.isCancelled(); attempt++) {
+      for (int attempt = 0; !releases.isCancelled(); attempt++) {
         try {
-          cluster.call("locks/release-partitions", request, Call.Kind.DEDUPLICATED, limit);
+          cluster.call("locks/release-partitions", request, Call.Kind.DEDUPLICATED, releases);
           break;
         } catch (QuorateException e) {
           if (!releaseFails && !limit.isCancelled()) {
             Workers.warn("partitions of " + name + " are not released yet: " + e.getMessage(), null);
           }
           releaseFails = true;
-          limit.backOff(attempt);
+          releases.backOff(attempt);
         }
       }
       releaseFails = false;
