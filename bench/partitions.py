@@ -77,7 +77,7 @@ class Pool:
 
 
 def cpu_seconds(cluster: Any) -> float:
-    tasks = (task for pid in cluster.pids() for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
+    tasks = (task for pid in cluster.pids().split(",") for task in pathlib.Path(f"/proc/{pid}/task").iterdir())
     return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks) / 1e9
 
 

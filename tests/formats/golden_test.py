@@ -297,14 +297,14 @@ def consul_writes_with_acl_conditions_are_replayed():
 
 
 def partitions_and_increments_of_an_earlier_build_are_opened_and_replayed():
-    """The keyspace has two workers. The log adds a third, which the second still owes a partition, and one more increment."""
+    """The keyspace has a leaving worker and another. The log adds a third, which the second still owes a partition, and one more increment."""
     with Cluster(1, protocol="raft", start=False) as cluster:
         subprocess.run(["tar", "-C", str(cluster.directory), "-xJf", str(HERE / "partitions-1.tar.xz")], check=True)
         member = cluster.members[0].start()
         workers = wait_for("the lock", lambda: call(member, "locks/list", {"name": "p"}))["locks"][0]["holders"]
         tokens = [{partition.get("number", 0): int(partition["token"]) for partition in worker["partitions"]} for worker in workers]
-        assert tokens == [{0: 4, 1: 5}, {3: 12, 4: 13, 5: 14}, {2: 18}], tokens
-        assert [worker.get("stop_from") for worker in workers] == [None, "14", None]
+        assert tokens == [{0: 4}, {3: 12, 4: 13, 5: 14, 1: 16}, {2: 20}], tokens
+        assert [worker.get("stop_from") for worker in workers] == ["4", "16", None]
         assert call(member, "kv/range", {"key": text("g/0/n")})["kvs"][0]["value"] == text("42")
 
 

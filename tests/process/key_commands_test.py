@@ -135,8 +135,10 @@ def ttl_is_rounded_up_and_ends_the_key():
 def guarded_keys_need_the_fencing_token():
     output("locks guard stock stock/")
     for line, printed in (("increment stock/n", "1\n"), ("put stock/t v --ttl 1h", "OK\n"), ("del stock/ --prefix", "2\n")):
+        leases = set(output("lease list").splitlines()[1:])
         refused = attempt(line)
         assert refused.returncode == 1 and "fenced" in refused.stderr, refused
+        assert set(output("lease list").splitlines()[1:]) <= leases, "a refused put has left its lease"
         fenced = shlex.join(command_of(line, "quorate")) + ' --fence "$QUORATE_FENCING_TOKEN"'
         assert output("locks run stock -- sh -c " + shlex.quote(fenced)) == printed
 
