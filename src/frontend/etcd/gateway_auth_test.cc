@@ -31,6 +31,7 @@ class GatewayAuthTest : public AuthFixture {
     static const std::map<std::string, std::string> bodies = {
         {"kv/range", R"({"key":"aw=="})"},
         {"kv/put", R"({"key":"aw=="})"},
+        {"kv/increment", R"({"key":"aw==","by":1})"},
         {"kv/deleterange", R"({"key":"aw==","prev_kv":true})"},
         {"kv/txn", R"({"failure":[{"request_range":{"key":"aw=="}}]})"},
         {"watch", R"({"create_request":{"key":"aw==","start_revision":2}})"},
@@ -44,6 +45,8 @@ class GatewayAuthTest : public AuthFixture {
         {"locks/renew", R"({"name":"k","ticket":1,"session":1})"},
         {"locks/release", R"({"name":"k","ticket":1,"session":1})"},
         {"locks/await-end", R"({"name":"k","ticket":1,"session":1})"},
+        {"locks/follow-partitions", R"({"name":"k","ticket":1})"},
+        {"locks/release-partitions", R"({"name":"k","ticket":1,"session":1})"},
         {"locks/check", R"({"name":"k"})"},
         {"locks/guard", R"({"name":"k","prefix":"aw=="})"},
         {"locks/unguard", R"({"name":"k","prefix":"aw=="})"},
