@@ -358,6 +358,8 @@ def check(way):
     (way.disk / "filler").unlink()
     way.start()
     way.wait_for("the first write", lambda: way.write("before"))
+    # A log makes its reserve in the background, which on a busy machine can take longer than the first write.
+    way.wait_for("the log's reserve", lambda: all(segment.with_name("reserve").exists() for segment in way.disk.rglob("*.segment")))
     way.before_restarts()
     for restart, how in enumerate((signal.SIGKILL, signal.SIGTERM, signal.SIGKILL, signal.SIGTERM), 1):
         status = way.stop(how)
