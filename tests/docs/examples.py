@@ -2,7 +2,8 @@
 
 All blocks of a page share one bash in an empty folder, with `quorate` and etcdctl in PATH and a cluster of three nodes. That cluster is either
 open, like that of `make run`, or secure, as `quorate init` and `quorate join` make it. A block with the tag `console` runs on both. A block
-with the tag `console open` or `console secure` runs only on that one, so the text before it must tell the reader.
+with the tag `console open` or `console secure` runs only on that one, so the text before it must tell the reader. A page that sets up its
+own secure cluster runs without any other.
 
 A line `$ COMMAND` is executed, and a trailing backslash or a here-document continues it. The lines below it are the expected output, in
 which `...` matches any text, or any number of lines if it stands alone. Standard output and standard error are merged, and consecutive blanks
@@ -17,6 +18,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import threading
 
 from harness.cluster import ETCDCTL, PATIENCE_SECONDS, QUORATE, ROOT, Cluster, free_ports
@@ -24,7 +26,8 @@ from harness.crashes import expect_exit
 from harness.secure_cluster import SecureCluster, consecutive_free_ports
 
 # The long timeouts keep a busy machine from causing elections and errors.
-PATIENT_NODE = ("--election-timeout", "1s")
+ELECTION_TIMEOUT = "1s"
+PATIENT_NODE = ("--election-timeout", ELECTION_TIMEOUT)
 PATIENT_COMMANDS = {"QUORATE_COMMAND_TIMEOUT": "30s"}
 
 
@@ -121,9 +124,13 @@ class Reader:
         self.programs.mkdir()
         (self.folder / "clients").symlink_to(ROOT / "clients")
         (self.programs / "quorate").symlink_to(pathlib.Path(QUORATE).resolve())
+        if nodes:
+            self.add_etcdctl(nodes[0].etcd)
+
+    def add_etcdctl(self, default_endpoint):
         # etcdctl refuses a flag whose variable is set as well.
         (self.programs / "etcdctl").write_text(f'''#!/bin/sh
-case "$*" in *--endpoints*) ;; *) export ETCDCTL_ENDPOINTS="${{ETCDCTL_ENDPOINTS:-{nodes[0].etcd}}}" ;; esac
+case "$*" in *--endpoints*) ;; *) export ETCDCTL_ENDPOINTS="${{ETCDCTL_ENDPOINTS:-{default_endpoint}}}" ;; esac
 exec {pathlib.Path(ETCDCTL).resolve()} "$@"
 ''')
         (self.programs / "etcdctl").chmod(0o755)
@@ -193,3 +200,10 @@ def secure_cluster():
         reader.map_port(8501, first.consul)
         cluster.run("upgrade", "check", "--wait", "2m")
         yield reader
+
+
+@contextlib.contextmanager
+def empty_machine():
+    """Yields a Reader without a cluster, for a page that runs `init` and `join` itself. The page's temporary folders are removed afterwards."""
+    with tempfile.TemporaryDirectory(prefix="quorate-test-") as directory:
+        yield Reader("secure", pathlib.Path(directory), [], {"TMPDIR": directory, "QUORATE_ELECTION_TIMEOUT": ELECTION_TIMEOUT})

@@ -14,7 +14,7 @@ import signal
 import tempfile
 import urllib.request
 
-from examples import PATIENT_NODE, blocks, commands, secure_cluster
+from examples import PATIENT_NODE, blocks, commands, empty_machine, secure_cluster
 from harness import databases
 from harness.cluster import PATIENCE_SECONDS, ROOT, Skipped, run, wait_for
 from harness.secure_cluster import SecureCluster, quorate, tls_context_of, token_in
@@ -42,6 +42,11 @@ def restart_with_settings(node, settings):
 def follow(name):
     with secure_cluster() as reader:
         reader.follow(GUIDES / name)
+
+
+def the_application_bills_each_order_once_although_a_worker_freezes():
+    with empty_machine() as reader:
+        reader.follow(GUIDES / "application.md")
 
 
 def backups_are_taken_and_restored():
@@ -148,6 +153,7 @@ def transactions_commit_in_spaces_and_databases_and_are_recovered():
         wait_for("the nodes to commit the abandoned branch", lambda: orders.amounts() == [9, 1])
 
 
-run([deleted_keys_and_znodes_are_brought_back, dns_finds_a_service_that_a_token_has_registered, backups_are_taken_and_restored],
+run([deleted_keys_and_znodes_are_brought_back, dns_finds_a_service_that_a_token_has_registered, backups_are_taken_and_restored,
+     the_application_bills_each_order_once_although_a_worker_freezes],
     slow=[members_are_added_removed_and_replaced, a_survivor_is_recovered_and_the_others_join_it,
           transactions_commit_in_spaces_and_databases_and_are_recovered])
