@@ -357,9 +357,15 @@ def check(way):
     assert any(cause in way.log.read_text() for cause in ("No space left on device", "the disk is full")), "the error does not name the cause"
     (way.disk / "filler").unlink()
     way.start()
-    way.wait_for("the first write", lambda: way.write("before"))
-    # A log makes its reserve in the background, which on a busy machine can take longer than the first write.
+    way.wait_for("the first write", lambda: way.write("first"))
+
+    # The first start ends in the background, with a flush and the log's reserve. On a busy machine, these can take longer than the
+    # first write. An orderly stop waits for the flush.
+    way.stop(signal.SIGTERM)
+    way.start()
+    way.wait_for("the second write", lambda: way.write("before"))
     way.wait_for("the log's reserve", lambda: all(segment.with_name("reserve").exists() for segment in way.disk.rglob("*.segment")))
+
     way.before_restarts()
     for restart, how in enumerate((signal.SIGKILL, signal.SIGTERM, signal.SIGKILL, signal.SIGTERM), 1):
         status = way.stop(how)
