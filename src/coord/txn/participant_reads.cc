@@ -1,5 +1,6 @@
 // Implements the queries that Participant answers without going through the log.
 #include <algorithm>
+#include <ranges>
 
 #include "coord/fields.h"
 #include "coord/plan.h"
@@ -80,9 +81,8 @@ std::vector<PreparedPartInfo> ListOldestPrepared(const Intents& intents) {
     if (intent.state.stage == Stage::kPrepared) prepared.push_back(&intent);
   }
   std::ranges::sort(prepared, {}, &Intent::index);
-  prepared.resize(std::min(prepared.size(), kListedPartsMax));
   std::vector<PreparedPartInfo> all;
-  for (const Intent* intent : prepared) {
+  for (const Intent* intent : prepared | std::views::take(kListedPartsMax)) {
     IntentLocks& keys = all.emplace_back(PreparedPartInfo{intent->spec, intent->since_ms}).keys;
     for (const IntentLock& lock : intent->locks) {
       if (lock.target != IntentLock::Target::kKeys || keys.size() == kListedKeysMax) continue;
