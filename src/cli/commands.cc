@@ -45,6 +45,7 @@ void AddCommands(CLI::App& app, Action* action, std::vector<std::string>* tail) 
   AddServices(app, action);
   AddDoctor(app, action);
   AddStatus(app, action);
+  AddWait(app, action);
   AddMember(app, action);
   space::AddSpace(app, action);
   AddSnapshot(app, action, tail);

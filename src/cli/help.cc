@@ -27,7 +27,7 @@ constexpr CommandGroup kCommandGroups[] = {
     {"Servers", " init join serve local demo agent kubernetes zookeeper upgrade recover standby "},
     {"Keys", " get put del increment txn watch compact kv dtx znode config "},
     {"Coordination", " locks lock elect lease services "},
-    {"Cluster", " doctor status endpoint member space move-leader alarm defrag "},
+    {"Cluster", " doctor status wait endpoint member space move-leader alarm defrag "},
     {"Clients", " top limit disconnect log-level "},
     {"Data", " history undo snapshot import export make-mirror "},
     {"Security", " credentials auth user role tls "},

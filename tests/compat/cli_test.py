@@ -427,11 +427,32 @@ def shells_complete(target):
 
 
 def a_refused_word_is_told_with_its_command(target):
-    for words, told in ((["put"], "quorate put: KEY is required"), (["member", "add"], "quorate member add: NAME is required"),
-                        (["backup"], "snapshot save --to"), (["restore", "a.snap"], "snapshot restore FILE"),
-                        (["frob"], "not expected: frob"), (["get", "k", "--limitt", "3"], "not expected: --limitt")):
+    cases = [
+        (["put"], "quorate put: KEY is required"),
+        (["member", "add"], "quorate member add: NAME is required"),
+        (["get", "k", "--limitt", "3"], "not expected: --limitt"),
+        (["frob", "a", "b"], "quorate: there is no command frob\n"),
+        (["member", "frob"], "quorate member: there is no command frob\n"),
+        (["member", "remvoe", "n4"], "did you mean remove?"),
+        (["ls", "/app"], "get --prefix --keys-only PREFIX"),
+        (["ls", "-R", "/app"], "znode ls PATH"),
+        (["kv", "ls", "/app"], "get --prefix --keys-only PREFIX"),
+        (["set", "k", "v"], "put KEY VALUE"),
+        (["cat", "k"], "get KEY"),
+        (["rm", "k"], "del KEY"),
+        (["backup"], "snapshot save --to"),
+        (["restore", "a.snap"], "snapshot restore FILE"),
+    ]
+    for words, told in cases:
         done = subprocess.run([QUORATE, *words], capture_output=True, text=True)
         assert done.returncode == 2 and told in done.stderr and "--help` explains it" in done.stderr and not done.stdout, done
+
+
+def the_help_of_consul_shows_each_command_whole_beside_its_summary(target):
+    usage = subprocess.run([QUORATE, "consul", "--help"], capture_output=True, text=True)
+    rows = [line for line in (usage.stdout + usage.stderr).splitlines() if line.startswith("    ")]
+    names = [re.fullmatch(r" {4}([a-z -]+?)  +[A-Z].*", row)[1] for row in rows]
+    assert {"agent", "operator raft transfer-leader"} <= set(names), names
 
 
 def the_manual_page_has_every_command(target):
@@ -446,6 +467,7 @@ def the_manual_page_has_every_command(target):
 
 OWN = [scripts_get_json_lines, a_flag_wins_over_its_variable, a_lock_whose_session_is_lost_ends_its_command,
        who_waits_for_a_lock_notices_that_its_session_is_gone, perf_is_checked, shells_complete, a_refused_word_is_told_with_its_command,
+       the_help_of_consul_shows_each_command_whole_beside_its_summary,
        the_manual_page_has_every_command]
 
 

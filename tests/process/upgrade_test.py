@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Tests `quorate upgrade`. The flag --feature-level-max simulates an older build; tests/formats/mixed_test.py uses real ones."""
+"""Tests `quorate upgrade` and `quorate wait`.
+
+The flag --feature-level-max simulates an older build; tests/formats/mixed_test.py uses real ones.
+"""
 import json
 import re
 import signal
@@ -72,4 +75,23 @@ def a_rolling_upgrade_stops_at_an_unhealthy_member():
         assert [quorate("upgrade", step, at=cluster.members).returncode for step in ("check", "finish")] == [1, 1]
 
 
-run([a_downgrade_stays_possible_until_the_upgrade_is_finished, a_rolling_upgrade_stops_at_an_unhealthy_member])
+def wait_returns_only_once_every_member_has_caught_up():
+    with Cluster(3, start=False) as cluster:
+        *early, late = cluster.members
+        assert quorate("wait", "--timeout", "0", at=cluster.members).returncode != 0
+        for member in early:
+            member.start()
+        quorate_ok("put", "k", "v", at=early)
+        missing = quorate("wait", "--timeout", "500ms", at=early)
+        assert missing.returncode == 1 and not missing.stdout, missing
+        wait_for("the missing member's name", lambda: f"wait: {late.name} " in quorate("wait", "--timeout", "0", at=early).stderr)
+
+        with subprocess.Popen([QUORATE, "wait", "--endpoints", late.etcd], stdout=subprocess.PIPE, text=True) as waiting:
+            late.start()
+            assert waiting.wait(PATIENCE_SECONDS) == 0 and waiting.stdout.read() == ""
+        assert quorate("get", "k", "--consistency", "s", "--print-value-only", at=[late]).stdout == "v\n"
+        assert json.loads(quorate_ok("wait", "--json", at=early)) == {"members": 3}
+
+
+run([a_downgrade_stays_possible_until_the_upgrade_is_finished, a_rolling_upgrade_stops_at_an_unhealthy_member,
+     wait_returns_only_once_every_member_has_caught_up])

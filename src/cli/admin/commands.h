@@ -12,6 +12,7 @@ void AddCredentials(CLI::App& app, Action* action);
 void AddCheck(CLI::App& app, Action* action);
 void AddDoctor(CLI::App& app, Action* action);
 void AddStatus(CLI::App& app, Action* action);
+void AddWait(CLI::App& app, Action* action);
 void AddMember(CLI::App& app, Action* action);
 void AddSnapshot(CLI::App& app, Action* action, const std::vector<std::string>* tail);
 void AddRecover(CLI::App& app, Action* action);

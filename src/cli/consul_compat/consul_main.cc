@@ -15,10 +15,12 @@ constexpr int kConsulExitUnknownCommand = 127;
 
 std::string ConsulUsage(const std::vector<ConsulCommand>& commands) {
   std::string text = "Usage: consul [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n";
+  std::size_t name_width = 0;
+  for (const ConsulCommand& command : commands) name_width = std::max(name_width, command.name.size());
+
   for (const ConsulCommand& command : commands) {
-    std::string line = "    " + std::string(command.name);
-    line.resize(31, ' ');
-    text.append(line).append(command.summary) += '\n';
+    const std::size_t gap = name_width + 2 - command.name.size();
+    text.append("    ").append(command.name).append(gap, ' ').append(command.summary) += '\n';
   }
   return text +
          "\nThis is Quorate. It passes other commands to Consul's own program, which works against Quorate.\n"

@@ -1,11 +1,13 @@
 #include "cli/admin/upgrade/rollout.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <tuple>
 
+#include "client/retry.h"
 #include "monitor/health/health_report.h"
 #include "node/config/config.h"
 #include "quorate/spaces.pb.h"
@@ -157,6 +159,30 @@ Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
   std::sort(rollout.members.begin(), rollout.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.is_leader, a.name) < std::tie(b.is_leader, b.name); });
   return rollout;
+}
+
+Result<Rollout> WaitUntilHealthy(const ConnectionArguments& connection, double seconds,
+                                 const Rollout::Member* restarting) {
+  client::Retry retry({.pause = std::chrono::milliseconds(200), .timeout = std::chrono::duration<double>(seconds)});
+  for (;;) {
+    Result<Rollout> rollout = FetchRollout(connection);
+    if (rollout.ok() && restarting != nullptr) {
+      for (Rollout::Member& member : rollout->members) {
+        const bool same = member.name == restarting->name && member.incarnation == restarting->incarnation;
+        if (same && member.problem.empty()) member.problem = "has not restarted";
+      }
+    }
+    const StatusCode code = rollout.status().code();
+    const bool permanent_error = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
+    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error || !retry.Pause()) return rollout;
+  }
+}
+
+Status CheckAllHealthy(const Result<Rollout>& rollout) {
+  if (!rollout.ok()) return rollout.status();
+  const Rollout::Member* unhealthy = rollout->FirstUnhealthy();
+  return unhealthy == nullptr ? Status::Ok()
+                              : Status::FailedPrecondition(QuoteForShell(unhealthy->name) + " " + unhealthy->problem);
 }
 
 }  // namespace quorate::cli

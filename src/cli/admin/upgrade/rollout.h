@@ -1,5 +1,6 @@
 // Rollout describes the progress of a rolling upgrade and the health of each member, from which `quorate upgrade`
-// decides whether a member may be stopped. FetchRollout blocks and is not thread-safe.
+// decides whether a member may be stopped, and `quorate wait` when to return. The functions block and are not
+// thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -35,5 +36,13 @@ struct Rollout {
 
 // Queries every member at its own client URLs, if it has any. Fails if the linearizable read of the member list fails.
 Result<Rollout> FetchRollout(const ConnectionArguments& connection);
+
+// Polls until all members are healthy or `seconds` have passed, and returns the last result. `restarting` counts as
+// unhealthy until its incarnation changes, because the restart command may return before the member has even stopped.
+Result<Rollout> WaitUntilHealthy(const ConnectionArguments& connection, double seconds,
+                                 const Rollout::Member* restarting = nullptr);
+
+// Returns the error of `rollout`, or one that names the first unhealthy member.
+Status CheckAllHealthy(const Result<Rollout>& rollout);
 
 }  // namespace quorate::cli

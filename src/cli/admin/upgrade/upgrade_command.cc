@@ -2,7 +2,6 @@
 // builds that do not support that level no longer start.
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -16,7 +15,6 @@
 #include "cli/common/start_command.h"
 #include "cli/common/subprocess.h"
 #include "client/error_reasons.h"
-#include "client/retry.h"
 #include "env/posix/posix_clock.h"
 #include "toolkit/json.h"
 #include "toolkit/output.h"
@@ -32,32 +30,6 @@ struct UpgradeArguments : ConnectionArguments {
   double wait_seconds = 0;
   const std::vector<std::string>* command = nullptr;
 };
-
-// Polls until all members are healthy or --wait expires. `restarting` counts as unhealthy until its incarnation
-// changes, because the restart command may return before the member has even stopped.
-Result<Rollout> WaitUntilHealthy(const UpgradeArguments& arguments, const Rollout::Member* restarting = nullptr) {
-  client::Retry retry(
-      {.pause = std::chrono::milliseconds(200), .timeout = std::chrono::duration<double>(arguments.wait_seconds)});
-  for (;;) {
-    Result<Rollout> rollout = FetchRollout(arguments);
-    if (rollout.ok() && restarting != nullptr) {
-      for (Rollout::Member& member : rollout->members) {
-        const bool same = member.name == restarting->name && member.incarnation == restarting->incarnation;
-        if (same && member.problem.empty()) member.problem = "has not restarted";
-      }
-    }
-    const StatusCode code = rollout.status().code();
-    const bool permanent_error = code == StatusCode::kInvalidArgument || code == StatusCode::kPermissionDenied;
-    if ((rollout.ok() && rollout->FirstUnhealthy() == nullptr) || permanent_error || !retry.Pause()) return rollout;
-  }
-}
-
-Status CheckAllHealthy(const Result<Rollout>& rollout) {
-  if (!rollout.ok()) return rollout.status();
-  const Rollout::Member* unhealthy = rollout->FirstUnhealthy();
-  return unhealthy == nullptr ? Status::Ok()
-                              : Status::FailedPrecondition(QuoteForShell(unhealthy->name) + " " + unhealthy->problem);
-}
 
 std::string LevelRiseTime(const Rollout& rollout) {
   return FormatTime(env::PosixClock().WallNs() + static_cast<std::int64_t>(*rollout.level_rise_in_seconds * kSecond));
@@ -113,7 +85,7 @@ void PrintRollout(const Rollout& rollout, bool json) {
 }
 
 int CheckUpgrade(const UpgradeArguments& arguments) {
-  const Result<Rollout> rollout = WaitUntilHealthy(arguments);
+  const Result<Rollout> rollout = WaitUntilHealthy(arguments, arguments.wait_seconds);
   if (!rollout.ok()) return Fail("upgrade check", rollout.status());
   PrintRollout(*rollout, arguments.json);
   return rollout->FirstUnhealthy() == nullptr ? kExitGood : kExitRefused;
@@ -147,13 +119,13 @@ int RunUpgrade(const UpgradeArguments& arguments) {
     }
     if (const Status status = RunForMember(*arguments.command, *next); !status.ok()) return stop(status);
     upgraded.push_back(next->name);
-    rollout = WaitUntilHealthy(arguments, &*next);
+    rollout = WaitUntilHealthy(arguments, arguments.wait_seconds, &*next);
   }
 }
 
 // An alarm does not block this command. The server that handles the request checks again that every member is up.
 int FinishUpgrade(const UpgradeArguments& arguments) {
-  const Result<Rollout> rollout = WaitUntilHealthy(arguments);
+  const Result<Rollout> rollout = WaitUntilHealthy(arguments, arguments.wait_seconds);
   if (!rollout.ok()) return Fail("upgrade finish", rollout.status());
   const std::uint32_t common = rollout->CommonFeatureLevel();
   for (const Rollout::Member& member : rollout->members) {

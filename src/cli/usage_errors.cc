@@ -1,0 +1,100 @@
+#include "cli/usage_errors.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <string_view>
+
+#include "base/spelling/closest_match.h"
+#include "cli/common/start_command.h"
+#include "cli/flag_info.h"
+#include "node/config/config.h"
+#include "toolkit/program_name.h"
+
+namespace quorate::cli {
+namespace {
+
+// Words that other tools have as commands, and what to run instead.
+struct CommandHint {
+  std::string_view words;  // Each word has a space on both sides.
+  std::string_view text;
+};
+constexpr CommandHint kCommandHints[] = {
+    {" ls list keys ",
+     "To list keys, run `quorate get --prefix --keys-only PREFIX`.\n"
+     "For the children of a znode, run `quorate znode ls PATH`."},
+    {" cat read stat ",
+     "To read a key, run `quorate get KEY`.\n"
+     "For a znode, run `quorate znode get PATH` or `quorate znode stat PATH`."},
+    {" set create write ",
+     "To write a key, run `quorate put KEY VALUE`.\n"
+     "For a znode, run `quorate znode create PATH DATA` or `quorate znode set PATH DATA`."},
+    {" rm delete deleteall remove ",
+     "To delete a key, run `quorate del KEY`.\n"
+     "For a znode, run `quorate znode rm PATH`."},
+    {" backup ", "To back up the cluster, run `quorate snapshot save --to FOLDER`."},
+    {" restore ",
+     "To restore a cluster from a backup, run `quorate snapshot restore FILE`.\n"
+     "For one space, run `quorate space restore`. For deleted keys, run `quorate undo`."},
+};
+
+std::string SuggestClosest(const std::string& word, const std::vector<std::string>& known) {
+  const std::string_view closest = ClosestMatch(word, {known.begin(), known.end()});
+  return closest.empty() ? "" : "did you mean " + std::string(closest) + "?";
+}
+
+std::string SuggestOption(const CLI::App& app, const std::string& word) {
+  const std::string typed = word.substr(0, word.find('='));
+  if (IsServeCommand(app)) return server::SuggestFlag(typed, "--");
+
+  std::vector<std::string> known;
+  for (const CLI::Option* option : app.get_options()) {
+    for (const std::string& name : option->get_lnames()) known.push_back("--" + name);
+  }
+  return SuggestClosest(typed, known);
+}
+
+std::string SuggestCommand(const CLI::App& app, const std::string& word) {
+  const bool is_top = app.get_parent() == nullptr;
+  const bool handles_keys = is_top || app.get_name() == "kv";
+  for (const CommandHint& hint : kCommandHints) {
+    if (handles_keys && hint.words.contains(" " + word + " ")) return std::string(hint.text);
+  }
+  return SuggestClosest(word, CommandNames(app));
+}
+
+}  // namespace
+
+std::vector<std::string> CommandNames(const CLI::App& app) {
+  std::vector<std::string> names;
+  if (app.get_parent() == nullptr) names = {"consul", "etcd", "etcdctl", "etcdutl"};
+  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; }))
+    names.push_back(command->get_name());
+  return names;
+}
+
+std::string ExplainUsageError(const CLI::App* app, const CLI::Error& error) {
+  std::string command = app->get_name();
+  const auto is_typed = [](const CLI::App* one) { return one->count() > 0; };
+  for (auto inner = app->get_subcommands(is_typed); !inner.empty(); inner = app->get_subcommands(is_typed)) {
+    app = inner.front();
+    command += " " + app->get_name();
+  }
+
+  // The first unknown word is the cause. The parser would list the words after it too, or report a missing argument.
+  std::string problem = error.what();
+  std::string suggestion;
+  if (const std::vector<std::string> unknown = app->remaining(true); !unknown.empty()) {
+    const std::string& word = unknown.front();
+    if (word.starts_with("-")) {
+      suggestion = SuggestOption(*app, word);
+    } else if (!CommandNames(*app).empty()) {
+      problem = "there is no command " + QuoteForShell(word);
+      suggestion = SuggestCommand(*app, word);
+    }
+  }
+
+  if (!suggestion.empty()) suggestion += "\n";
+  return command + ": " + problem + "\n" + WithProgramName(suggestion + "`" + command + " --help` explains it.\n");
+}
+
+}  // namespace quorate::cli
