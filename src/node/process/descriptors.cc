@@ -34,6 +34,20 @@ DescriptorPlan PlanDescriptors(std::uint64_t limit, std::size_t edges) {
   return {clients, kAdmin, static_cast<int>(files), std::min(surplus - files, kAgentConnectionsMax)};
 }
 
+PortConnections DivideConnections(const DescriptorPlan& plan, bool serves_zookeeper, bool serves_consul) {
+  // Each of ZooKeeper's clients needs a connection, and so does each of Consul's blocking queries.
+  PortConnections ports;
+  if (serves_zookeeper) ports.zookeeper = plan.client_connections * 3 / 4;
+  if (serves_consul) ports.consul = (plan.client_connections - ports.zookeeper) * 3 / 4;
+
+  // Up to a quarter of the surplus makes up for what etcd's port has left to the others. Consul's agents get the rest.
+  const std::size_t reserved = ports.zookeeper + ports.consul;
+  const std::size_t returned = std::min(reserved, plan.surplus_connections / 4);
+  ports.etcd = plan.client_connections - reserved + returned;
+  if (serves_consul) ports.consul += plan.surplus_connections - returned;
+  return ports;
+}
+
 std::uint64_t RaiseDescriptorLimit() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return 1024;

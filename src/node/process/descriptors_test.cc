@@ -8,7 +8,7 @@ namespace {
 TEST(DescriptorsTest, ClientsGetWhatTheServerItselfLeaves) {
   for (const std::uint64_t limit : {512u, 1024u, 4096u, 20'000u, 65'536u}) {
     const DescriptorPlan plan = PlanDescriptors(limit);
-    const std::uint64_t shared = plan.client_connections + plan.agent_connections + plan.admin_connections +
+    const std::uint64_t shared = plan.client_connections + plan.surplus_connections + plan.admin_connections +
                                  static_cast<std::uint64_t>(plan.keyspace_files);
     EXPECT_LE(shared + 192, limit) << limit;
     EXPECT_GE(plan.client_connections, limit / 8) << limit;
@@ -17,8 +17,24 @@ TEST(DescriptorsTest, ClientsGetWhatTheServerItselfLeaves) {
 }
 
 TEST(DescriptorsTest, HighLimitLetsOneServerHoldTenThousandAgentsWithSeveralWatches) {
-  EXPECT_EQ(PlanDescriptors(20'000).agent_connections, 0u);
-  EXPECT_GE(PlanDescriptors(65'536).agent_connections, 40'000u);
+  EXPECT_EQ(PlanDescriptors(20'000).surplus_connections, 0u);
+  EXPECT_GE(DivideConnections(PlanDescriptors(65'536), false, true).consul, 40'000u);
+}
+
+TEST(DescriptorsTest, PortsStayWithinThePlanAndAHighLimitCostsEtcdNothing) {
+  for (const bool zookeeper : {false, true}) {
+    for (const bool consul : {false, true}) {
+      for (const std::uint64_t limit : {1024u, 20'000u, 65'536u, 524'288u}) {
+        const DescriptorPlan plan = PlanDescriptors(limit);
+        const PortConnections ports = DivideConnections(plan, zookeeper, consul);
+        EXPECT_LE(ports.etcd + ports.zookeeper + ports.consul, plan.client_connections + plan.surplus_connections);
+        EXPECT_EQ(ports.zookeeper != 0, zookeeper);
+        EXPECT_EQ(ports.consul != 0, consul);
+      }
+      EXPECT_GE(DivideConnections(PlanDescriptors(65'536), zookeeper, consul).etcd, 10'000u);
+      EXPECT_EQ(DivideConnections(PlanDescriptors(524'288), zookeeper, consul).etcd, 16'384u);
+    }
+  }
 }
 
 TEST(DescriptorsTest, KeyspaceGetsMoreOnlyIfClientsHaveAllTheyMayUse) {

@@ -53,7 +53,7 @@ Status ClientEndpoints::Bind() {
     for (Front* front : {&fronts_.etcd, &fronts_.admin, &fronts_.probes}) front->HideNamesInMetrics();
   }
   net::ServerLimits limits = ServerLimitsFor(config_.max_request_bytes, config_.memory_limit_bytes);
-  limits.max_connections = descriptors_.client_connections - ZooKeeperDescriptors() - ConsulDescriptors();
+  limits.max_connections = ConnectionsOfPorts().etcd;
   limits.connections_kept = config_.main_thread_connections;
   limits.max_streams_per_connection = config_.max_streams;
   limits.ping_min_interval_ns = config_.ping_min_interval_ns;
@@ -281,25 +281,18 @@ void ClientEndpoints::StartFrontends() {
   if (!serving_rules().serves_operators) etcd_listener_->Close();
 }
 
-// If the ZooKeeper port is enabled, it gets three quarters of the client descriptors. Such a node mainly serves
-// ZooKeeper clients, and each of them needs its own connection.
-std::size_t ClientEndpoints::ZooKeeperDescriptors() const {
-  return config_.zookeeper ? descriptors_.client_connections * 3 / 4 : 0;
+PortConnections ClientEndpoints::ConnectionsOfPorts() const {
+  return DivideConnections(descriptors_, config_.zookeeper.has_value(), consul::Port::IsEnabled(config_));
 }
 
 Status ClientEndpoints::OpenZooKeeper() {
   if (!config_.zookeeper) return Status::Ok();
   Result<std::unique_ptr<zookeeper::Port>> port =
       zookeeper::Port::Open({config_, deps_->host, *backend_, reactor_, executor_, clock_, random_,
-                             ZooKeeperDescriptors(), NewCounters(ClientProtocol::kZooKeeper)});
+                             ConnectionsOfPorts().zookeeper, NewCounters(ClientProtocol::kZooKeeper)});
   if (!port.ok()) return PrefixWithFlag("listen-zookeeper", port.status());
   zookeeper_ = *std::move(port);
   return Status::Ok();
-}
-
-// The Consul port gets three quarters of the remaining descriptors, because each blocking query holds a connection.
-std::size_t ClientEndpoints::ConsulDescriptors() const {
-  return consul::Port::IsEnabled(config_) ? (descriptors_.client_connections - ZooKeeperDescriptors()) * 3 / 4 : 0;
 }
 
 Status ClientEndpoints::OpenConsul() {
@@ -318,7 +311,7 @@ Status ClientEndpoints::OpenConsul() {
                                 executor_,
                                 clock_,
                                 random_,
-                                ConsulDescriptors() + descriptors_.agent_connections,
+                                ConnectionsOfPorts().consul,
                                 NewCounters(ClientProtocol::kConsul)};
   context.send_heartbeats = send_heartbeats;
   context.transfer_leadership = std::bind_front(&SpaceServices::TransferLeadership, &services);

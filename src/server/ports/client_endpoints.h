@@ -103,8 +103,7 @@ class ClientEndpoints {
   void StartFrontends();
   Status OpenZooKeeper();
   Status OpenConsul();
-  std::size_t ZooKeeperDescriptors() const;
-  std::size_t ConsulDescriptors() const;
+  PortConnections ConnectionsOfPorts() const;
   void StartHealthReporter();
   void FillCapacity(health::HealthReport* report) const;
   void FillDiskState(health::HealthReport* report) const;
