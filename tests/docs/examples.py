@@ -181,7 +181,7 @@ def open_cluster():
         for at, member in enumerate(cluster.members):
             member.start(*reader.localize(f"--listen-zookeeper 127.0.0.1:{2181 + 10 * at} --listen-consul 127.0.0.1:{8500 + 10 * at}").split())
         cluster.wait_for_locks()
-        subprocess.run([QUORATE, "upgrade", "check", "--wait", "2m", "--endpoints", first.etcd], check=True, capture_output=True)
+        subprocess.run([QUORATE, "wait", "--timeout", "2m", "--endpoints", first.etcd], check=True, capture_output=True)
         yield reader
 
 
@@ -198,7 +198,7 @@ def secure_cluster():
         for port in (2181, 2281):
             reader.map_port(port, first.zookeeper)
         reader.map_port(8501, first.consul)
-        cluster.run("upgrade", "check", "--wait", "2m")
+        cluster.run("wait", "--timeout", "2m")
         yield reader
 
 

@@ -36,7 +36,7 @@ def restart_with_settings(node, settings):
     node.settings.write_text("".join(kept) + settings)
     node.kill(signal.SIGTERM)
     node.start(*PATIENT_NODE).wait_serving()
-    node.run("upgrade", "check", "--wait", "2m")
+    node.run("wait", "--timeout", "2m")
 
 
 def follow(name):
