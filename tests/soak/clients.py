@@ -254,6 +254,81 @@ class LockClient:
                  lambda: self.cluster.call("locks/acquire", {"name": "counter", "ttl_ms": 100, "no_wait": True}, self.space))
 
 
+class CounterClient:
+    """Increments a key that no other client writes. Each increment must count once, or at most once if it was unanswered."""
+
+    def __init__(self, cluster, space):
+        self.cluster, self.space, self.acknowledged, self.sent = cluster, space, 0, 0
+
+    def step(self, rng):
+        self.sent += 1
+        value = int(self.cluster.call("kv/increment", {"key": b64("count"), "by": 1}, self.space, rng.choice(self.cluster.members))["value"])
+        assert self.acknowledged < value <= self.sent, f"{self.space}: increment {self.sent} has changed {self.acknowledged} into {value}"
+        self.acknowledged = value
+
+    def finish(self):
+        assert self.acknowledged, f"{self.space}: no increment was acknowledged"
+
+
+class PartitionWorker:
+    """Shares partitions with other workers, and writes each partition's token to a guarded key. That token must never fall.
+
+    Sometimes the worker abandons its ticket, as if it had died.
+    """
+
+    PARTITIONS = 6
+
+    def __init__(self, cluster, space):
+        self.cluster, self.space, self.ticket, self.takeovers = cluster, space, None, 0
+        wait_for("the guard", lambda: cluster.call("locks/guard", {"name": "jobs", "prefix": b64("jobs/")}, space))
+
+    def read_assignment(self, node):
+        """Returns the first message of the worker's stream, which lists all its partitions."""
+        with contextlib.closing(http.client.HTTPSConnection(node.etcd, timeout=TIMEOUT_SECONDS, context=self.cluster.tls_context)) as stream:
+            stream.request("POST", "/v3/locks/follow-partitions", json.dumps({"name": "jobs", "ticket": self.ticket["ticket"]}),
+                           {"quorate-space": self.space})
+            line = stream.getresponse().readline()
+        if not line.startswith(b'{"result"') or not line.endswith(b"\n"):
+            raise CommandFailed(line.decode())
+        return json.loads(line)["result"]
+
+    def write(self, node, partition):
+        request = {"key": b64(f"jobs/{partition.get('number', 0)}/owner"), "value": b64(partition["token"]), "prev_kv": True}
+        replaced = self.cluster.call("kv/put", request, self.space, node, {"quorate-fence": partition["token"]}).get("prev_kv")
+        last_token = int(base64.b64decode(replaced["value"])) if replaced else 0
+        assert last_token <= int(partition["token"]), f"{self.space}: {partition} was accepted after token {last_token}"
+        if 0 < last_token < int(partition["token"]):
+            self.takeovers += 1
+
+    def work(self, node):
+        self.cluster.call("locks/renew", self.ticket, self.space, node)
+        assignment = self.read_assignment(node)
+        partitions, stop_from = assignment.get("granted", []), int(assignment.get("stop_from", 0))
+        for partition in partitions:
+            self.write(node, partition)
+
+        if stopped := [partition for partition in partitions if 0 < stop_from <= int(partition["token"])]:
+            self.cluster.call("locks/release-partitions", {**self.ticket, "tokens": [one["token"] for one in stopped]}, self.space, node)
+            with contextlib.suppress(CommandFailed):
+                self.write(node, stopped[0])
+                raise AssertionError(f"{self.space}: {stopped[0]} was accepted after its release")
+
+    def step(self, rng):
+        node = rng.choice(self.cluster.members)
+        if not self.ticket or rng.random() < 0.05:
+            request = {"name": "jobs", "mode": "PARTITIONED", "places": self.PARTITIONS, "ttl_ms": 1000 * SESSION_SECONDS}
+            ticket = self.cluster.call("locks/acquire", request, self.space, node)["ticket"]
+            self.ticket = {field: ticket[field] for field in ("name", "ticket", "session")}
+        try:
+            self.work(node)
+        except CommandFailed:
+            self.ticket = None  # It may have expired.
+            raise
+
+    def finish(self):
+        assert self.takeovers, f"{self.space}: a worker has never taken over a partition"
+
+
 class FrozenClient:
     """Opens a watch of all etcd keys, sends more ZooKeeper requests than a rate limit lets pass, and then neither reads nor pings.
 

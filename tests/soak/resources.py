@@ -1,5 +1,6 @@
 """Samples the resources that the nodes use, and checks that they level off."""
 import contextlib
+import itertools
 import os
 import pathlib
 import statistics
@@ -63,6 +64,12 @@ def growing(samples):
         return last > second * (1 + GROWTH_MAX) + SLACK[resource]
 
     return [resource for resource in SLACK if grows(resource)]
+
+
+def interrupted(progress):
+    """Returns the loads that have stood still for a quarter of the run. Each item of `progress` maps the loads to their counters."""
+    marks = [progress[(len(progress) - 1) * quarter // 4] for quarter in range(5)]
+    return [load for load in progress[0] if any(earlier[load] == later[load] for earlier, later in itertools.pairwise(marks))]
 
 
 def table(samples):

@@ -25,16 +25,20 @@ from harness.spaces import SpacesCluster
 import clients
 import lock_holders
 import resources
+import tenants
 from soak_cluster import SHARED_SPACES, SoakCluster
 
 SECONDS = float(os.environ.get("QUORATE_SECONDS", "0"))
 SEED = int(os.environ.get("QUORATE_SEED", "1"))
 REPORT = ROOT / "build/soak"
 LEVELLING_SECONDS = 1800  # In a shorter run, the caches are still filling.
+SECONDS_BETWEEN_FLOODS = 120  # A flood takes all the CPU time that it can get.
 OVER_LIMIT = 'quorate_notable_requests_total{kind="over-limit"}'
 LOCK_HOLDERS = (lock_holders.TicketHolder, lock_holders.LeaseHolder, lock_holders.ConsulSessionHolder)
-SLOW_CLIENTS = (clients.LockClient, clients.SqlClient, clients.FrozenClient, *LOCK_HOLDERS)
-BAD_LOG_LINE = re.compile(r"(keyspace was damaged|is quarantined|raising the alarm|the replica of space \S+ cannot be opened(?!.*No space left)).*")
+SLOW_CLIENTS = (clients.LockClient, clients.SqlClient, clients.FrozenClient, clients.CounterClient, clients.PartitionWorker, *LOCK_HOLDERS)
+BAD_LOG_LINE = re.compile(r"^(?!.*space greedy has reached its quota).*"
+                          r"(keyspace was damaged|is quarantined|raising the alarm|the replica of space \S+ cannot be opened(?!.*No space left)).*",
+                          re.MULTILINE)
 
 
 class Soak(Churn):
@@ -44,14 +48,17 @@ class Soak(Churn):
 
     def __init__(self, cluster):
         super().__init__(cluster, SECONDS, SEED)
-        self.samples = []
+        self.samples, self.progress = [], []
+        self.overwriting, self.deleting, self.greedy = (
+            kind(cluster) for kind in (tenants.OverwritingTenant, tenants.DeletingTenant, tenants.GreedyTenant))
         self.restore_ports = Ports()
         registers = [client for kind in (clients.ZooKeeperClient, clients.ConsulClient) for space in SHARED_SPACES
                      for client in kind.pair(cluster, space)]
         self.histories += [client.history for client in registers[::2]]
         self.other_clients = [*registers, *(clients.LockClient(cluster, space) for space in SHARED_SPACES * 2),
                               clients.TransferClient(cluster, classic=False), clients.TransferClient(cluster, classic=True),
-                              clients.SqlClient(cluster), clients.FrozenClient(cluster, "eu"),
+                              clients.SqlClient(cluster), clients.FrozenClient(cluster, "eu"), clients.CounterClient(cluster, "asia"),
+                              clients.PartitionWorker(cluster, "us"), clients.PartitionWorker(cluster, "us"), self.overwriting, self.deleting,
                               *(kind(cluster, space) for kind in LOCK_HOLDERS for space in ("default", "us"))]
 
     def run_client(self, client, rng):
@@ -66,14 +73,27 @@ class Soak(Churn):
                 assert time.monotonic() - last_success < 600, f"a {kind} is stuck: {error}"
                 self.counts[f"failed steps of {kind}"] += 1
 
+    def run_greedy_tenant(self, _):
+        while True:
+            self.log("a flood begins")
+            self.greedy.flood(self.wait_despite_faults)
+            self.log("the flood has ended")
+            if self.stop_load.wait(SECONDS_BETWEEN_FLOODS):
+                return
+
+    def progress_of_loads(self):
+        return {"overwritten MiB": self.overwriting.progress // resources.MIB, "large deletions": self.deleting.progress,
+                "floods": self.greedy.progress}
+
     def sample_resources(self, _):
         with open(REPORT / "resources.jsonl", "w", buffering=1) as file:
             while not self.stop_load.wait(5):
                 self.samples.append(resources.sample(self.cluster.members))
-                print(json.dumps({"time": int(time.time()), **self.samples[-1]}), file=file)
+                self.progress.append(self.progress_of_loads())
+                print(json.dumps({"time": int(time.time()), **self.samples[-1], **self.progress[-1]}), file=file)
 
     def tasks(self):
-        return [self.inject_faults, self.load_default_space, self.send_requests, self.send_requests, self.sample_resources,
+        return [self.inject_faults, self.load_default_space, self.send_requests, self.send_requests, self.sample_resources, self.run_greedy_tenant,
                 *(functools.partial(self.run_client, client) for client in self.other_clients)]
 
     # ---- the operator
@@ -127,7 +147,7 @@ class Soak(Churn):
         self.command("del", "bench/", "--prefix")
 
     def fill_the_memory(self):
-        """Writes more names of keys than fit in memory. The nodes must refuse them, and none may be killed.
+        """Writes more names of keys than fit in memory. The nodes must refuse them, keep writing for other spaces, and not be killed.
 
         The space is not on the first node, whose memory is sampled.
         """
@@ -139,7 +159,8 @@ class Soak(Churn):
             self.command("space", "create", "hog", "--on", ",".join(node.name for node in nodes), done_if="exists already")
             self.wait_serving("hog")
             fill = [QUORATE, *"bench fill --keys 100000 --key-bytes 4000 --value-bytes 0 --conns 2 --space hog --endpoints".split(), nodes[0].etcd]
-            wait_for("the refusal", lambda: "database space exceeded" in subprocess.run(fill, capture_output=True, text=True).stderr)
+            wait_for("the refusal", lambda: tenants.NO_SPACE in subprocess.run(fill, capture_output=True, text=True).stderr)
+            tenants.write_to_shared_spaces(nodes[0], wait_for)
             self.check_nodes_are_running()
             self.counts["refusals at the memory limit"] += 1
 
@@ -188,6 +209,11 @@ class Soak(Churn):
         return [*super().steps(), self.move_a_shared_space, self.move_a_shared_space, self.restore_the_cluster, self.check_histories,
                 self.check_nodes, self.inspect, self.exceed_a_limit, self.truncate_a_log, self.leave_a_node_behind,
                 self.fill_the_memory]
+
+    def operate(self):
+        """Also lets a short run last until both kinds of large deletion have happened."""
+        super().operate()
+        self.wait_despite_faults("two large deletions", lambda: self.stop_load.is_set() or self.deleting.progress >= 2)
 
     # ---- faults
 
@@ -259,7 +285,10 @@ class Soak(Churn):
             if isinstance(client, clients.RegisterClient):
                 for node in self.cluster.members:
                     wait_for(f"{node.name} to serve a {type(client).__name__} of {client.space}", lambda: client.visit(node) is None)
-        for client in self.other_clients:
+        for load, count in self.progress_of_loads().items():
+            assert count, f"the run had no {load}"
+            self.counts[load] = count
+        for client in (*self.other_clients, self.greedy):
             client.finish()
         self.cluster.wait_equal_hashes()
         self.check_nodes()
@@ -277,6 +306,12 @@ def steady_growth_is_reported_and_a_plateau_is_not():
     assert growing("memory MiB", plateau_with_peaks) == growing("heap MiB", plateau_with_peaks) == []
 
 
+def load_that_stands_still_for_a_quarter_is_reported():
+    progress = [{"steady": minute, "absent": 0, "ended": min(minute, 80), "late": max(minute, 40)} for minute in range(120)]
+
+    assert resources.interrupted(progress) == ["absent", "ended", "late"]
+
+
 def histories_stay_consistent_and_resources_level_off_under_all_faults():
     shutil.rmtree(REPORT, ignore_errors=True)
     REPORT.mkdir(parents=True)
@@ -291,8 +326,10 @@ def histories_stay_consistent_and_resources_level_off_under_all_faults():
                 shutil.copy(log, REPORT)
     print(resources.table(soak.samples))
     if SECONDS >= LEVELLING_SECONDS:
+        assert not (interrupted := resources.interrupted(soak.progress)), f"not sustained: {', '.join(interrupted)}"
         assert not (growing := resources.growing(soak.samples)), f"still growing: {', '.join(growing)}"
 
 
 if __name__ == "__main__":
-    run([steady_growth_is_reported_and_a_plateau_is_not, histories_stay_consistent_and_resources_level_off_under_all_faults])
+    run([steady_growth_is_reported_and_a_plateau_is_not, load_that_stands_still_for_a_quarter_is_reported,
+         histories_stay_consistent_and_resources_level_off_under_all_faults])
