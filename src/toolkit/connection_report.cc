@@ -126,7 +126,8 @@ std::string AdviceForProbes(const std::vector<EndpointProbe>& probes, bool throu
       return "Something listens there, but does not speak etcd's protocol. This command needs an etcd port "
              "(--listen-etcd), not a ZooKeeper or peer port. If the member has none, administer it with --data-dir.";
     case ProbeState::kTlsFails:
-      return "The server is running. Check --cacert, --cert and --key, and whether that port uses TLS.";
+      return "The server is running. Check --profile, or else --cacert, --cert and --key, and whether that port uses "
+             "TLS.";
     case ProbeState::kDegraded:
       return "The member's disk hangs or is full, and the cluster works without it: use another member. "
              "`quorate member list` shows their addresses, and `quorate doctor` shows the cause.";

@@ -3,6 +3,7 @@
 import http.client
 import json
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -429,12 +430,43 @@ def a_backup_and_the_recovery_file_make_the_profiles_work_again():
 
         output = node.init("--backup", backups).stdout
         listed = {line.split()[2] for line in output.splitlines() if " client " in line}
-        assert listed == {"shop", "tenant@eu"}
+        assert listed == {"shop", "tenant@eu"} and "as with --" not in output
         node.start().wait_serving()
         assert (value_of("shop/a", shop), value_of("b", tenant)) == ("1", "2")
         assert not can_read_shop(node.etcd, revoked) and not can_read_shop(node.etcd, lost_key)
         assert is_refused(cluster.add_machine().join(cluster.token, check=False), "expired or was revoked")
         cluster.join_node(token_in(output))
+
+
+def a_restore_serves_the_protocols_whose_clients_the_backup_has():
+    with SecureCluster(1, "--zookeeper", "--consul") as cluster:
+        (node,) = cluster.nodes
+        cluster.create_profile("kafka", "--zookeeper")
+        web = cluster.create_profile("web", "--service", "web")
+        node.run("snapshot", "save", cluster.directory / "backup")
+        settings = re.findall(r"^(?:zookeeper|consul|listen-consul) = .*", (node.directory / "quorate.toml").read_text(), re.MULTILINE)
+        node.kill()
+        shutil.rmtree(node.directory)
+
+        output = node.init("--backup", cluster.directory / "backup").stdout
+        assert "as with --zookeeper" in output and "as with --consul" in output and "DNS is off" in output, output
+        assert len(settings) == 3 and set(settings) <= set((node.directory / "quorate.toml").read_text().splitlines())
+        node.start().wait_serving()
+        wait_for("the list of services", lambda: quorate("services", profile=web, check=False).returncode == 0)
+
+
+def wait_and_status_cover_a_node_that_has_just_joined():
+    with SecureCluster(1) as cluster:
+        (first,) = cluster.nodes
+        second = cluster.add_machine()
+        second.join(cluster.token)
+        assert "has never started" in first.run("wait", "--timeout", "0", check=False).stderr
+
+        second.start()
+        first.run("wait")
+        assert [member["learner"] for member in first.members()] == [False, False]
+        rows = [json.loads(line) for line in first.run("status", "--cluster", "--json").stdout.splitlines()]
+        assert {row["name"] for row in rows} == {first.name, second.name}
 
 
 def a_restore_with_a_new_ca_keeps_the_data_and_no_profile():
@@ -481,5 +513,6 @@ if __name__ == "__main__":
          repeating_init_and_join_changes_nothing, interrupted_commands_can_be_repeated, only_a_store_that_was_never_written_to_is_set_aside,
          init_refuses_an_unusable_address_and_changes_nothing, no_certificate_expires,
          a_backup_and_the_recovery_file_make_the_profiles_work_again, a_restore_with_a_new_ca_keeps_the_data_and_no_profile,
+         a_restore_serves_the_protocols_whose_clients_the_backup_has, wait_and_status_cover_a_node_that_has_just_joined,
          a_profile_works_however_it_was_saved],
         slow=[commands_interrupted_at_many_moments_can_be_repeated])

@@ -1,6 +1,8 @@
 // `quorate status`: every endpoint asked for itself, side by side.
 #include "cli/admin/status.h"
 
+#include <absl/strings/str_join.h>
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
@@ -288,7 +290,27 @@ void ExplainTotalFailure(const std::vector<Report>& reports, const ConnectionArg
   std::fputs(WithProgramName(advice).c_str(), stderr);
 }
 
+int RunStatusOfCluster(ConnectionArguments arguments) {
+  const Result<std::unique_ptr<client::EtcdClient>> client = MakeClient(arguments);
+  if (!client.ok()) return FailToRun("status", client.status().message());
+
+  const Result<etcdserverpb::MemberListResponse> list = (*client)->MemberList(etcdserverpb::MemberListRequest());
+  const Status selected = list.ok() ? UseAllMembers(*list, &arguments) : list.status();
+  return selected.ok() ? RunStatus(arguments) : Fail("status", selected);
+}
+
 }  // namespace
+
+Status UseAllMembers(const etcdserverpb::MemberListResponse& list, ConnectionArguments* arguments) {
+  std::vector<std::string> urls;
+  for (const etcdserverpb::Member& member : list.members())
+    urls.insert(urls.end(), member.clienturls().begin(), member.clienturls().end());
+  if (urls.empty())
+    return Status::FailedPrecondition("the member list has no addresses: name the nodes by --endpoints");
+
+  arguments->endpoints = absl::StrJoin(urls, ",");
+  return Status::Ok();
+}
 
 int RunStatus(const ConnectionArguments& arguments) {
   const Result<std::vector<client::Endpoint>> endpoints = Endpoints(arguments);
@@ -344,6 +366,8 @@ void AddStatus(CLI::App& app, Action* action) {
   CLI::App* status = app.add_subcommand("status", "Show the status of all endpoints in one table.");
   AddConnectionOptions(*status, arguments.get());
   AddDataDirOption(*status, arguments.get());
+  auto whole_cluster = std::make_shared<bool>();
+  status->add_flag("--cluster", *whole_cluster, "show all members of the cluster, not only the endpoints");
   status->footer(
       "COMMIT/APPLIED are log positions.\n"
       "HASH@REV is the hash of the etcd keys at a revision that all members have.\n"
@@ -356,9 +380,13 @@ void AddStatus(CLI::App& app, Action* action) {
       "and held locks in the space (--space).\n"
       "Exit status is 1 if an endpoint is unreachable or members hold different data.\n"
       "Examples:\n"
-      "  quorate status --endpoints 127.0.0.1:2379,127.0.0.1:2479,127.0.0.1:2579\n"
+      "  quorate status --cluster\n"
       "  quorate status --json | jq -r 'select(.is_leader) | .endpoint'");
-  status->callback([arguments, action] { *action = [arguments] { return RunStatus(*arguments); }; });
+  status->callback([arguments, action, whole_cluster] {
+    *action = [arguments, whole_cluster] {
+      return *whole_cluster ? RunStatusOfCluster(*arguments) : RunStatus(*arguments);
+    };
+  });
 }
 
 }  // namespace quorate::cli

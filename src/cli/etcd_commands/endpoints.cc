@@ -46,14 +46,8 @@ int SelectEndpoints(Invocation& call) {
     }
     if (!members.ok()) return FailRequest(call, members.status());
 
-    std::vector<std::string> urls;
-    for (const etcdserverpb::Member& member : members->members()) {
-      urls.insert(urls.end(), member.clienturls().begin(), member.clienturls().end());
-    }
-    call.connection.endpoints = absl::StrJoin(urls, ",");
-    if (!urls.empty()) return 0;
-    return FailRequest(call,
-                       Status::FailedPrecondition("the member list has no addresses: name the nodes by --endpoints"));
+    const Status selected = UseAllMembers(*members, &call.connection);
+    return selected.ok() ? 0 : FailRequest(call, selected);
   });
 }
 

@@ -76,7 +76,7 @@ Finding MissingMemberFinding(const ClusterHealth& cluster, const MemberStatus& p
             name,
             Concat("member ", name, " was added or replaced another member, and has not started",
                    FormatUrlAndProblem(peer)),
-            {{"Start it there with an empty directory and --join"},
+            {{"Start it there. If `quorate join` has not prepared it, use an empty directory and --join"},
              {"If it is not wanted", Concat("quorate member remove ", name)}}};
   }
 

@@ -40,7 +40,7 @@ const std::vector<FlagSpec>& MemberFlags() {
        "addresses for DNS queries about Consul services and nodes, usually port 8600"},
       {"dns", &Flags::dns, Kind::kList, Group::kMember, "KEY=VALUE,...", "", "", "DNS settings; may be repeated"},
       {"check-networks", &Flags::check_networks, Kind::kList, Group::kMember, "CIDR,...", "", "",
-       "networks that HTTP, TCP and gRPC health checks may connect to; none if unset"},
+       "networks that HTTP, TCP, UDP and gRPC health checks may connect to; none if unset"},
       {"protocol", &Flags::protocol, Kind::kText, Group::kCluster, "NAME", "raft", "",
        "consensus protocol: raft, paxos or zab; must match on all members and cannot be changed", kCommon},
       {"initial-cluster", &Flags::initial_cluster, Kind::kList, Group::kCluster, "NAME=HOST:PORT,...", "", "",

@@ -282,7 +282,7 @@ void ClientEndpoints::StartFrontends() {
 }
 
 PortConnections ClientEndpoints::ConnectionsOfPorts() const {
-  return DivideConnections(descriptors_, config_.zookeeper.has_value(), consul::Port::IsEnabled(config_));
+  return DivideConnections(descriptors_, config_.zookeeper != nullptr, consul::Port::IsEnabled(config_));
 }
 
 Status ClientEndpoints::OpenZooKeeper() {

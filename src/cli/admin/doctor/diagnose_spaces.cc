@@ -34,7 +34,8 @@ health::Remedy ListFailureRemedy(const Status& failure, const ProbeResult& probe
   if (timed_out && !health::ClusterHealth(probe.reports).best_report().leader)
     return {"Logging in needs a leader. Run the doctor again when the cluster has one"};
   return {
-      "Connect to a client port, as the user root of the space default. With --require-auth, use root's certificate",
+      "Connect to a client port, as the user root of the space default. With --require-auth, use root's profile or "
+      "certificate",
       "quorate doctor --user root"};
 }
 

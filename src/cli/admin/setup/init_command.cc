@@ -16,6 +16,7 @@
 #include "env/posix/os_random.h"
 #include "node/credentials/key_file.h"
 #include "node/process/child_process.h"
+#include "quorate/spaces.pb.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli {
@@ -90,11 +91,33 @@ Result<v1::CredentialList> RevokeUnwanted(client::EtcdClient& client, bool keeps
   return valid;
 }
 
-Status PrepareState(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
-  ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, setup.RunStagedNode(plan));
+// A backup does not record the ports of its cluster, but its data shows which clients will come back. DNS is not
+// opened this way, because it answers without credentials.
+Status OpenPortsForRestoredData(client::EtcdClient& client, NodePlan* plan) {
+  v1::Contents contents;
+  RETURN_IF_ERROR(
+      client.Invoke("/quorate.v1.Spaces/Count", v1::CountRequest(), &contents, client::EtcdClient::Effect::kRead));
+  ASSIGN_OR_RETURN(const v1::CredentialList list, ListCredentials(client));
+
+  const bool has_zookeeper_clients =
+      std::ranges::contains(list.credentials(), v1::Credential::ZOOKEEPER_CLIENT, &v1::Credential::kind);
+  if (!plan->serves_zookeeper && (contents.znodes() != 0 || has_zookeeper_clients)) {
+    plan->serves_zookeeper = true;
+    PrintLine("The backup has znodes or ZooKeeper's clients, so the cluster serves them, as with --zookeeper.");
+  }
+  if (!plan->serves_consul && contents.consul_bytes() != 0) {
+    plan->serves_consul = true;
+    PrintLine("The backup has services or other data of Consul's, so the cluster serves them, as with --consul.");
+  }
+  return Status::Ok();
+}
+
+Status PrepareState(const InitArguments& arguments, NodePlan* plan, const NodeSetup& setup) {
+  ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, setup.RunStagedNode(*plan));
   RETURN_IF_ERROR(AddRootAndEnableAuth(node->client()));
   if (arguments.backup.empty()) return Status::Ok();
 
+  RETURN_IF_ERROR(OpenPortsForRestoredData(node->client(), plan));
   ASSIGN_OR_RETURN(const v1::CredentialList valid, RevokeUnwanted(node->client(), !arguments.makes_new_ca));
   if (valid.credentials().empty()) {
     PrintLine("The backup is restored. No client has a valid profile.");
@@ -116,14 +139,16 @@ Status CheckHadNoPeers(const NodeSetup& setup) {
       setup.tls().string() + " away first");
 }
 
-Status FoundCluster(const InitArguments& arguments, const NodePlan& plan, const NodeSetup& setup) {
+// A restore may add ports to `plan`.
+Status FoundCluster(const InitArguments& arguments, NodePlan& plan, const NodeSetup& setup) {
   if (arguments.backup.empty()) RETURN_IF_ERROR(CheckHadNoPeers(setup));
   RETURN_IF_ERROR(setup.CheckIsFree(plan));
   ASSIGN_OR_RETURN(const server::CertificateAuthority ca, ChooseCa(arguments));
   RETURN_IF_ERROR(
       setup.StageCertificates(plan, ca.pem(), server::IssueNodeCertificate(ca, plan.name, plan.client.host)));
   if (!arguments.backup.empty()) RETURN_IF_ERROR(RestoreBackup(arguments, plan, ca, setup));
-  RETURN_IF_ERROR(PrepareState(arguments, plan, setup));
+  RETURN_IF_ERROR(PrepareState(arguments, &plan, setup));
+  if (!arguments.backup.empty()) RETURN_IF_ERROR(setup.CheckIsFree(plan));
   return setup.Commit(plan);
 }
 

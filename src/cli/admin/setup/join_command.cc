@@ -11,6 +11,7 @@
 #include "cli/admin/setup/credentials_client.h"
 #include "cli/admin/setup/join_token.h"
 #include "cli/admin/setup/node_setup.h"
+#include "client/error_reasons.h"
 #include "client/retry.h"
 #include "env/posix/listed_keys.h"
 #include "node/credentials/key_file.h"
@@ -50,8 +51,11 @@ Result<v1::JoinClusterResponse> CallJoin(ConnectionArguments connection, const v
   ASSIGN_OR_RETURN(const std::unique_ptr<client::EtcdClient> client, MakeClient(connection));
   v1::JoinClusterResponse response;
   // The call may be sent again, because a second one only replaces the key of a node that has not started.
-  RETURN_IF_ERROR(
-      client->Invoke("/quorate.v1.Credentials/Join", request, &response, client::EtcdClient::Effect::kRead));
+  const Status status =
+      client->Invoke("/quorate.v1.Credentials/Join", request, &response, client::EtcdClient::Effect::kRead);
+  if (IsNobodyThere(status))
+    return client::Annotate("", status, ". Start the cluster's first node, and check that no firewall closes its port");
+  RETURN_IF_ERROR(status);
   return response;
 }
 
@@ -136,12 +140,13 @@ Status ReportProgress(const JoinToken& token, const server::ServeFlags& node, bo
     PrintLine("The node " + node.name + " has caught up" +
               (std::ranges::any_of(list.members(), is_own_vote) ? ", and votes." : "."));
   } else if (is_running) {
-    PrintLine("The node " + node.name +
-              " has not caught up yet: see quorate status. If all the nodes that it knew were replaced while it "
-              "was down, stop it, move " +
-              setup.member().string() + " away, and join again.");
+    PrintLine(
+        "The node " + node.name +
+        " has not caught up yet: see quorate status --cluster. If all the nodes that it knew were replaced while it "
+        "was down, stop it, move " +
+        setup.member().string() + " away, and join again.");
   } else {
-    PrintLine("The node " + node.name + " takes part once it has caught up: see quorate status.");
+    PrintLine("The node " + node.name + " takes part once it has caught up; quorate wait waits for that.");
   }
   if (list.members_size() == 2) PrintLine("A cluster of two nodes tolerates no failure. Join a third one.");
   return Status::Ok();

@@ -7,6 +7,7 @@
 #include <memory>
 #include <tuple>
 
+#include "cli/admin/setup/credentials_client.h"
 #include "client/retry.h"
 #include "monitor/health/health_report.h"
 #include "node/config/config.h"
@@ -17,6 +18,8 @@
 
 namespace quorate::cli {
 namespace {
+
+constexpr std::uint64_t kEntriesBehindMax = 1'000;  // For a replica that cannot prove by a read that it has caught up.
 
 std::optional<double> ParseUpgradeGauge(const std::string& metrics, const std::string& name) {
   const std::string prefix = "\nquorate_upgrade_" + name + " ";
@@ -54,9 +57,22 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
   return client.MemberList(request);
 }
 
+// In a cluster that lists its nodes' keys, as one from `quorate init` does, the leader promotes each learner that has
+// caught up. Elsewhere, an operator decides. A learner serves no linearizable read, so this compares log positions.
+Status CheckLearner(const etcdserverpb::StatusResponse& learner, client::EtcdClient& cluster) {
+  ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse voter, cluster.MemberStatus());
+  if (learner.raftappliedindex() == 0 || learner.raftappliedindex() + kEntriesBehindMax < voter.raftindex())
+    return Status::Unavailable("is catching up");
+
+  const Result<v1::CredentialList> list = setup::ListCredentials(cluster);
+  const bool will_vote =
+      list.ok() && std::ranges::contains(list->credentials(), v1::Credential::NODE, &v1::Credential::kind);
+  return will_vote ? Status::Unavailable("has no vote yet") : Status::Ok();
+}
+
 // Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
-Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments connection, Rollout::Member* member,
-                         Rollout* rollout) {
+Status CheckMemberHealth(const etcdserverpb::Member& listed, client::EtcdClient& cluster,
+                         ConnectionArguments connection, Rollout::Member* member, Rollout* rollout) {
   ASSIGN_OR_RETURN(const client::ClientOptions options, OptionsOf(connection));
   connection.endpoints.clear();
   for (const std::string& url : listed.clienturls())
@@ -75,11 +91,11 @@ Status CheckMemberHealth(const etcdserverpb::Member& listed, ConnectionArguments
   if (status->leader() == 0) return Status::Unavailable("knows no leader");
   if (!status->errors().empty()) return Status::Unavailable("says: " + status->errors(0));
   if (status->islearner() && member->is_voter) return Status::Unavailable("is catching up, and has no vote yet");
+  if (status->islearner()) return CheckLearner(*status, cluster);
   return caught_up.ok() ? caught_up : Status::Unavailable("is behind: " + caught_up.message());
 }
 
 Status CheckReplicasOf(const std::string& node, client::EtcdClient& client, Rollout::Member* member) {
-  constexpr std::uint64_t kEntriesBehindMax = 1'000;
   v1::ListSpacesResponse list;
   RETURN_IF_ERROR(
       client.Invoke("/quorate.v1.Spaces/List", v1::ListSpacesRequest(), &list, client::EtcdClient::Effect::kRead));
@@ -149,8 +165,9 @@ Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
     Rollout::Member& member = rollout.members.emplace_back();
     member.name = listed.name().empty() ? Hex(listed.id()) : listed.name();
     member.is_voter = !listed.islearner();
-    const Status healthy = listed.clienturls().empty() ? CheckRelayedHealth(listed, *client, &member)
-                                                       : CheckMemberHealth(listed, connection, &member, &rollout);
+    const Status healthy = listed.clienturls().empty()
+                               ? CheckRelayedHealth(listed, *client, &member)
+                               : CheckMemberHealth(listed, *client, connection, &member, &rollout);
     member.problem = Printable(healthy.message());
   }
   // If no member has a client port, only the admin socket reports the cluster's level. The members are checked above.
