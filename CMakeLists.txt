@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(quorate VERSION 0.9.0 LANGUAGES CXX)  # docs/guide/guarantees.md explains the version numbers.
+project(quorate VERSION 0.10.0 LANGUAGES CXX)  # docs/guide/guarantees.md explains the version numbers.
 
 option(QUORATE_CLIENT_ONLY "build the C++ client library only" OFF)
 if(QUORATE_CLIENT_ONLY OR NOT PROJECT_IS_TOP_LEVEL)

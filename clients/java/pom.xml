@@ -4,7 +4,7 @@
 
   <groupId>quorate</groupId>
   <artifactId>quorate-client</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <name>Quorate client</name>
   <description>Fenced locks, elections and transactions for the Quorate coordination server</description>
   <licenses>

@@ -4,7 +4,7 @@
 
   <groupId>quorate</groupId>
   <artifactId>quorate-spring</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <name>Quorate for Spring</name>
   <description>A transaction manager that commits several data sources and Quorate's keys atomically</description>
   <licenses>

@@ -13,7 +13,7 @@ replicas:
 images:
   - name: quorate
     newName: quorate  # the repository that you pushed the image to
-    newTag: 0.9.0
+    newTag: 0.10.0
 configMapGenerator:
   - name: quorate-settings  # see docs/reference/configure.md; a change causes a rolling restart
     literals:
