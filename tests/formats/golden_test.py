@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Data directories and snapshot files that earlier builds wrote (made by tools/make_golden, kept here for good), opened by this build."""
+import contextlib
 import hashlib
+import http.client
 import json
 import lzma
 import pathlib
@@ -12,14 +14,15 @@ import subprocess
 import time
 import urllib.error
 
-from harness.cluster import QUORATE, Cluster, free_ports, run, wait_for
+from harness.cluster import PATIENCE_SECONDS, QUORATE, Cluster, free_ports, run, wait_for
 from harness.consul.api import Connection
 from harness.crashes import expect_exit
-from harness.formats import spaces, znodes
+from harness.formats import consul_rows, spaces, znodes
 from harness.formats.etcd_state import (ALL, PASSWORD, TABLE_KV, TABLE_LOCAL, TABLE_META, TABLE_TIME, TABLE_TOKEN, TABLE_VALUE, authenticate, call,
                                         case, feature_level, newest_level, read_state, rows, text)
-from harness.secure_cluster import SecureCluster, quorate
+from harness.secure_cluster import SecureCluster, quorate, tls_context_of
 from harness.sites import consul
+from harness.zookeeper import wire as zk
 
 HERE = pathlib.Path(__file__).resolve().parent
 # With users, a token, an alarm, leases and removed members: of the released build, and the first with commands of version 3, locks, znodes.
@@ -267,6 +270,26 @@ def a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together():
         assert json.loads(node.run("space", "describe", "eu", "--json").stdout)["settings"]["closed"] is True
 
 
+def token_in_a_profile_of_an_earlier_build_works_until_its_credential_is_revoked():
+    """Only the stored accessor id ties the token to the credential. The requests present root's certificate, which is not revoked."""
+    with SecureCluster(0) as cluster:
+        node = cluster.add_machine()
+        subprocess.run(["tar", "-C", cluster.directory, "-xJf", HERE / "credentials-2.tar.xz"], check=True)
+        token = re.search(r"^consul-token = (\S+)", (cluster.directory / "web.profile").read_text(), re.MULTILINE)[1]
+        node.init("--backup", cluster.directory / "backup.snap", "--consul")
+        node.start().wait_serving()
+
+        def register():
+            context = tls_context_of(node.profile)
+            with contextlib.closing(http.client.HTTPSConnection(node.consul, context=context, timeout=PATIENCE_SECONDS)) as connection:
+                connection.request("PUT", "/v1/quorate/instance/web/a", json.dumps({"Port": 80, "TTL": "1h"}), {"X-Consul-Token": token})
+                return connection.getresponse().status
+
+        wait_for("the token to be accepted", lambda: register() == http.HTTPStatus.OK)
+        node.run("credentials", "revoke", "web")
+        wait_for("the token to be refused", lambda: register() == http.HTTPStatus.FORBIDDEN)
+
+
 def rows_in_the_dead_lists_of_an_earlier_build_stay_dead():
     """The key `deleted` still has its old value on disk, but its tombstone is gone. The keys k00 to k09 were overwritten."""
     with Cluster(1, protocol="raft", start=False) as cluster:
@@ -306,6 +329,49 @@ def partitions_and_increments_of_an_earlier_build_are_opened_and_replayed():
         assert tokens == [{0: 4}, {3: 12, 4: 13, 5: 14, 1: 16}, {2: 20}], tokens
         assert [worker.get("stop_from") for worker in workers] == ["4", "16", None]
         assert call(member, "kv/range", {"key": text("g/0/n")})["kvs"][0]["value"] == text("42")
+
+
+def commands_of_level_13_are_replayed_to_the_same_rows():
+    """The directory has no keyspace, so this build applies the whole log. The snapshot has the rows that version 0.10.0 made of it."""
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", cluster.directory, "-xJf", HERE / "level-13-log.tar.xz"], check=True)
+        member, snapshot = cluster.members[0], cluster.directory / "now.snap"
+        cluster.flags = ["--advertise-etcd", "127.0.0.1:2379", "--advertise-peer", "127.0.0.1:2380", "--listen-peer", member.peer,
+                         "--feature-level-max", "13"]
+        member.start()
+        wait_for("a snapshot", lambda: spaces.quorate(member, "snapshot", "save", str(snapshot), "--space", "default"))
+        found, expected = (rows(file.read_bytes()) for file in (snapshot, cluster.directory / "default.snap"))
+        lasting = [row for row in found.keys() | expected.keys() if row[0] not in (TABLE_LOCAL, TABLE_TIME)]
+        assert not (differing := [(row, found.get(row), expected.get(row)) for row in lasting if found.get(row) != expected.get(row)]), differing
+
+        member.kill()
+        zookeeper, address = znodes.open_port(cluster), consul_rows.open_port(cluster)
+        member.start()
+        workers = wait_for("the lock", lambda: call(member, "locks/list", {"name": "p"}))["locks"][0]["holders"]
+        assert [[partition.get("number", 0) for partition in worker["partitions"]] for worker in workers] == [[0, 1], [2, 3]], workers
+        assert call(member, "kv/range", {"key": text("n")})["kvs"][0]["value"] == text("42")
+        assert spaces.listed(member)["closed"]["closed"] is True
+        with znodes.connect(zookeeper) as client:
+            assert [client.ok(zk.get_data(path))[0] for path in ("/ipv6", "/czxid")] == [b"new", b"new"]
+
+        nodes = wait_for("Consul's port", lambda: consul(address, "catalog/nodes?token=golden"))
+        assert [node["Meta"]["quorate-instance"] for node in nodes if "quorate-instance" in node["Meta"]] == ["api/stays"], nodes
+        web, = consul(address, "health/service/web?token=golden")
+        assert [port["Name"] for port in web["Service"]["Ports"]] == ["metrics", "http"], web
+
+
+def placeholders_of_restored_workers_keep_their_partitions_from_starting():
+    with Cluster(1, protocol="raft", start=False) as cluster:
+        subprocess.run(["tar", "-C", cluster.directory, "-xJf", HERE / "level-13-log.tar.xz", "restored"], check=True)
+        member = cluster.members[0]
+        member.data_dir = cluster.directory / "restored"
+        member.start()
+        placeholders = wait_for("the lock", lambda: call(member, "locks/list", {"name": "p"}))["locks"][0]["holders"]
+        assert [(ticket["mode"], ticket.get("partitions")) for ticket in placeholders] == [("PARTITIONED", None)] * 2, placeholders
+        try:
+            raise AssertionError(call(member, "locks/acquire", {"name": "p", "mode": "PARTITIONED", "places": 4, "ttl_ms": 1000, "no_wait": True}))
+        except urllib.error.HTTPError as refused:
+            assert b"is held by ticket" in (reason := refused.read()), reason
 
 
 def both_versions_of_the_consul_snapshot_file_are_restored():
@@ -402,9 +468,11 @@ if __name__ == "__main__":
          a_standby_of_an_earlier_build_is_opened_and_promoted, a_backup_that_is_marked_inconsistent_is_restored_and_says_so,
          rate_limits_are_restored_and_enforced, consul_writes_with_acl_conditions_are_replayed,
          a_recovery_file_a_backup_and_a_profile_of_an_earlier_build_work_together,
+         token_in_a_profile_of_an_earlier_build_works_until_its_credential_is_revoked,
          both_versions_of_the_consul_snapshot_file_are_restored, named_ports_of_a_consul_service_are_restored,
          rows_in_the_dead_lists_of_an_earlier_build_stay_dead, partitions_and_increments_of_an_earlier_build_are_opened_and_replayed,
          a_restored_directory_that_has_never_started_gets_its_revision_from_the_clock,
+         commands_of_level_13_are_replayed_to_the_same_rows, placeholders_of_restored_workers_keep_their_partitions_from_starting,
          *(case(test, name) for test in (everything_of_an_earlier_build_is_opened, a_snapshot_of_an_earlier_build_is_restored)
            for name in WHOLE),
          *(case(a_damaged_table_file_of_an_earlier_build_is_never_served_in_part, name) for name in ("f5b6471-raft", "level-10-raft"))])
