@@ -14,7 +14,7 @@ set(decoders
     net/reactor.cc net/readiness.cc net/send_batch.cc net/server/request_accounting.cc net/server/request_pacer.cc net/server/server_call.cc net/socket_batch.cc net/timer_wheel.cc net/http/websocket.cc
     net/server/websocket_exchange.cc net/client/h1_response_parser.cc net/ip_address.cc base/ip/ip_bytes.cc base/spelling/closest_match.cc base/text.cc
     replica/peer_message.cc replica/snapshot_file.cc replica/snapshot_message.cc
-    node/membership/join_codec.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
+    lifecycle/join_messages.cc backup/etcd/buckets.cc backup/etcd/etcd_log.cc backup/etcd/etcd_log_file_reader.cc backup/etcd/pages.cc
     backup/etcd/plan.cc backup/etcd/reader.cc backup/etcd/etcd_requests.cc backup/etcd/state.cc store/record.cc store/state_hash.cc store/write_buffer.cc
     wal/format.cc wal/segment_scan.cc)
 list(TRANSFORM decoders PREPEND ${CMAKE_SOURCE_DIR}/src/)
@@ -56,16 +56,16 @@ fuzz_rest_of(coord coord coord/* store store/engine_memory)
 fuzz_rest_of(frontend frontend/etcd frontend/etcd/* txn/*)
 fuzz_rest_of(requests requests)
 fuzz_rest_of(dns frontend/dns)
-fuzz_rest_of(host host host/membership)
+fuzz_rest_of(host host host/*)
 fuzz_rest_of(zookeeper frontend/zookeeper)
-fuzz_rest_of(consul frontend/consul frontend/consul/routes)
+fuzz_rest_of(consul frontend/consul frontend/consul/query frontend/consul/routes)
 fuzz_rest_of(login frontend/consul/login)
 fuzz_rest_of(migration frontend/consul/migration)
 add_library(fuzz_rest STATIC ${rest_units} ${CMAKE_SOURCE_DIR}/src/env/memory_disk.cc ${CMAKE_SOURCE_DIR}/src/env/pacer.cc
             ${CMAKE_SOURCE_DIR}/src/env/send_window.cc ${CMAKE_SOURCE_DIR}/src/env/posix/posix_clock.cc version.cc)
 target_link_libraries(fuzz_rest PUBLIC fuzz_decoders absl::btree absl::flat_hash_set absl::hash absl::inlined_vector lib::crypt fmt re2 z)
 
-# For the targets that reach into server/, import/ and the spaces.
+# For the targets that reach into the spaces, the node and the commands.
 set(rest_units "")
 fuzz_rest_of(spaces worker spaces spaces/*)
 set(parsers
@@ -79,12 +79,16 @@ set(parsers
     node/config/zookeeper/ensemble_settings.cc node/config/zookeeper/java_properties.cc node/config/zookeeper/server_lines.cc
     node/config/zoo_cfg.cc node/config/zookeeper/jvm_flags.cc node/config/zookeeper/server_list.cc lifecycle/lineage.cc
     node/membership/server_report.cc server/switching/log_election.cc monitor/health/switch_checks.cc node/process/lock_out.cc
-    node/config/zookeeper/old_data.cc)
+    node/config/zookeeper/old_data.cc lifecycle/loss_report.cc lifecycle/member.cc
+    frontend/sasl/principal_rules.cc node/credentials/key_file.cc net/http/browser_policy.cc agent/dns/external_alias.cc
+    cli/admin/setup/join_token.cc cli/etcd_commands/flags.cc cli/etcd_commands/key_requests.cc cli/etcd_commands/txn_text.cc
+    toolkit/fields.cc toolkit/go_text.cc toolkit/json.cc toolkit/output.cc
+    toolkit/consul/config_tree.cc toolkit/consul/definitions.cc toolkit/consul/hcl_parser.cc)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/src/)
 file(GENERATE OUTPUT boost_json.cc CONTENT "#include <boost/json/src.hpp>\n")  # The server has this in monitor/status/, which is not linked here.
 add_library(fuzz_server STATIC ${rest_units} ${parsers} ${CMAKE_CURRENT_BINARY_DIR}/boost_json.cc)
 target_include_directories(fuzz_server PUBLIC ${CMAKE_SOURCE_DIR}/include)
-target_link_libraries(fuzz_server PUBLIC fuzz_rest snappy)
+target_link_libraries(fuzz_server PUBLIC fuzz_rest absl::strings snappy)
 
 file(GLOB targets CONFIGURE_DEPENDS *_fuzz.cc)
 foreach(target ${targets})

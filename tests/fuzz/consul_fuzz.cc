@@ -82,6 +82,12 @@ PUT agent/service/maintenance/w?enable=true
 GET agent/health/service/name/w
 PUT event/fire/e?service=w&tag=.* load
 GET event/list?index=1)",
+      R"(0PUT quorate/instance/w/i {"Address":"192.0.2.1","Port":80,"Tags":["t"],"Meta":{"k":"v"},"TTL":"1s"}
+PUT agent/service/register {"Name":"w","Ports":[{"Name":"http","Port":80,"Default":true},{"Name":"m","Port":9}]}
+GET health/state/any?node-meta=quorate-instance:&filter=ServiceName+==+w
+GET quorate/services
+GET quorate/services/w
+DELETE quorate/instance/w/i)",
       R"(1PUT acl/policy {"Name":"p","Rules":"key_prefix \"a\" { policy = \"list\" } /* */ acl = \"read\""}
 PUT acl/role {"Name":"r","Policies":[{"ID":"@"}],"NodeIdentities":[{"NodeName":"n","Datacenter":"dc1"}]}
 PUT acl/token {"Roles":[{"Name":"r"}],"ExpirationTime":"1970-01-01T03:00:00.5+01:00"}

@@ -1,8 +1,10 @@
-// Fuzzes the parsers of credentials and their files: SASL DIGEST-MD5, JAAS, key stores (PEM, JKS, PKCS #12), and the
-// certificate chain of a TLS peer. Kerberos tickets are not covered, because MIT's library parses them.
+// Fuzzes the parsers of credentials and their files: SASL DIGEST-MD5, JAAS, auth_to_local rules, key stores (PEM, JKS,
+// PKCS #12), the certificate chain of a TLS peer, profiles, and the list of keys. Kerberos tickets are not covered,
+// because MIT's library parses them.
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/rc2.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
@@ -11,14 +13,18 @@
 
 #include "base/codec.h"
 #include "base/hex.h"
+#include "client/profile.h"
 #include "env/posix/certificate_chain.h"
 #include "env/posix/certificate_names.h"
 #include "env/posix/key_store.h"
 #include "frontend/sasl/mechanisms.h"
+#include "frontend/sasl/principal_rules.h"
 #include "frontend/zookeeper/jute.h"
 #include "fuzz/memory_file.h"
 #include "fuzz/parsers.h"
 #include "node/config/zookeeper/jaas.h"
+#include "node/credentials/key_file.h"
+#include "node/directory/sealed_file.h"
 #include "server/zookeeper/x509_subject.h"
 
 namespace quorate::fuzz {
@@ -74,6 +80,31 @@ bool RunJaas(std::string_view input) {
   CHECK(status.ok() || status.message().starts_with("jaas.conf:")) << status.message();
   CHECK(status.message().find("hunter2") == std::string::npos) << "an error quotes a password";
   return status.ok();
+}
+
+Inputs PrincipalRuleSeeds() {
+  return {"kafka\nRULE:[2:$1@$0](kafka@OTHER.COM)s/@.*//DEFAULT", "ann\nRULE:[1:$1](a.*)s/(n)/$1$1/g RULE:[2:$2]"};
+}
+
+// The input is a principal's first component, which a client chooses, and then the rules on a second line.
+bool RunPrincipalRules(std::string_view input) {
+  const std::size_t line_end = input.find('\n');
+  if (line_end == std::string_view::npos) return false;
+  const Result<zk::PrincipalRules> rules = zk::PrincipalRules::Parse(input.substr(line_end + 1));
+  if (!rules.ok()) return false;
+
+  const std::string user(input.substr(0, line_end));
+  if (user.find_first_of("/@") != std::string::npos) return false;  // These characters end a component.
+  bool has_name = false;
+  for (const std::vector<std::string>& components : {std::vector{user}, {user, "host"}}) {
+    for (const bool is_default_realm : {false, true}) {
+      const std::optional<std::string> name = rules->ShortName(components, "OTHER.COM", is_default_realm);
+      if (!name) continue;
+      CHECK(name->find_first_of("/@") == std::string::npos) << *name;
+      has_name = true;
+    }
+  }
+  return has_name;
 }
 
 // ---- certificates
@@ -185,6 +216,8 @@ bool RunChain(std::string_view input) {
 
 // ---- key stores
 
+using Pkcs12Ptr = std::unique_ptr<PKCS12, void (*)(PKCS12*)>;
+
 constexpr char kPassword[] = "p";
 
 std::string EncodeJks(const Identity& identity) {
@@ -224,7 +257,7 @@ Inputs KeyStoreSeeds() {
   char* text = nullptr;
   const long length = BIO_get_mem_data(pem.get(), &text);
   // Use no encryption or MAC. They would add random salts, and every mutation would fail the same check.
-  const std::unique_ptr<PKCS12, void (*)(PKCS12*)> pkcs12(
+  const Pkcs12Ptr pkcs12(
       PKCS12_create(nullptr, nullptr, leaf.key.get(), leaf.certificate.get(), nullptr, -1, -1, 1, -1, 0), PKCS12_free);
   return {"-" + std::string(text, length), "p" + EncodeJks(leaf), "-" + Der(i2d_PKCS12, pkcs12.get())};
 }
@@ -240,8 +273,101 @@ bool RunKeyStore(std::string_view input) {
   return store->key != nullptr;
 }
 
-constexpr Parser kParsers[] = {
-    {SaslSeeds, RunSasl}, {JaasSeeds, RunJaas}, {ChainSeeds, RunChain}, {KeyStoreSeeds, RunKeyStore}};
+// Replaces a plain part of a PKCS #12 file by its encryption. OpenSSL's own functions would need the module "legacy".
+void EncryptWithRc2(PKCS7** part) {
+  constexpr int kKeyBytes = 5;
+  unsigned char salt = 's', key[kKeyBytes], iv[RC2_BLOCK];
+  PKCS12_key_gen_utf8(kPassword, -1, &salt, 1, PKCS12_KEY_ID, 1, kKeyBytes, key, EVP_sha1());
+  PKCS12_key_gen_utf8(kPassword, -1, &salt, 1, PKCS12_IV_ID, 1, RC2_BLOCK, iv, EVP_sha1());
+
+  const ASN1_OCTET_STRING& plain = *(*part)->d.data;
+  std::vector<unsigned char> bytes(plain.data, plain.data + plain.length);
+  const std::size_t padding = RC2_BLOCK - bytes.size() % RC2_BLOCK;
+  bytes.resize(bytes.size() + padding, static_cast<unsigned char>(padding));
+  RC2_KEY schedule;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  RC2_set_key(&schedule, kKeyBytes, key, 8 * kKeyBytes);
+  RC2_cbc_encrypt(bytes.data(), bytes.data(), std::ssize(bytes), &schedule, iv, RC2_ENCRYPT);
+#pragma GCC diagnostic pop
+
+  PKCS7_free(*part);
+  *part = PKCS7_new();
+  PKCS7_set_type(*part, NID_pkcs7_encrypted);
+  PKCS7_ENC_CONTENT& content = *(*part)->d.encrypted->enc_data;
+  PKCS5_pbe_set0_algor(content.algorithm, NID_pbe_WithSHA1And40BitRC2_CBC, 1, &salt, 1);
+  content.enc_data = ASN1_OCTET_STRING_new();
+  ASN1_OCTET_STRING_set(content.enc_data, bytes.data(), static_cast<int>(bytes.size()));
+}
+
+Inputs Rc2StoreSeeds() {
+  const Identity& leaf = TestChain().leaf;
+  const Pkcs12Ptr pkcs12(
+      PKCS12_create(nullptr, nullptr, leaf.key.get(), leaf.certificate.get(), nullptr, -1, -1, 1, -1, 0), PKCS12_free);
+  STACK_OF(PKCS7)* const parts = PKCS12_unpack_authsafes(pkcs12.get());
+  PKCS7* certificates = sk_PKCS7_value(parts, 0);
+  EncryptWithRc2(&certificates);
+  sk_PKCS7_set(parts, 0, certificates);
+  PKCS12_pack_authsafes(pkcs12.get(), parts);
+  sk_PKCS7_pop_free(parts, PKCS7_free);
+  return {Der(i2d_PKCS12, pkcs12.get())};
+}
+
+// The input is a PKCS #12 file. It gets a valid MAC, so that mutations reach the decryption.
+bool RunRc2Store(std::string_view input) {
+  const auto* at = reinterpret_cast<const unsigned char*>(input.data());
+  const Pkcs12Ptr pkcs12(d2i_PKCS12(nullptr, &at, std::ssize(input)), PKCS12_free);
+  unsigned char salt = 's';
+  const bool has_mac = pkcs12 != nullptr && PKCS12_set_mac(pkcs12.get(), kPassword, -1, &salt, 1, 1, EVP_sha1()) == 1;
+  ERR_clear_error();
+  return has_mac && RunKeyStore("p" + Der(i2d_PKCS12, pkcs12.get()));
+}
+
+// ---- the files of a secure cluster
+
+Inputs ProfileSeeds() {
+  return {client::FormatProfile({"a:2379,b:2379", "shop", "a:8500", "token"}, "-----BEGIN KEY-----\nYQ==\n", "", "")};
+}
+
+bool RunProfile(std::string_view input) {
+  const auto read = [](const Bytes& text) {
+    const Result<client::Profile> profile = client::ReadProfile(MemoryFile(text.view()).path());
+    return profile.ok() ? std::optional(*profile) : std::nullopt;
+  };
+  const auto format = [](const client::Profile& profile) { return Bytes(client::FormatProfile(profile, "", "", "")); };
+  CheckStable(Bytes::Copy(input), read, format);
+  return read(Bytes::Copy(input)).has_value();
+}
+
+Inputs KeyListSeeds() {
+  using Kind = coord::ListedKey::Kind;
+  const std::string fingerprint(SHA256_DIGEST_LENGTH, 'f');
+  const std::string file = server::EncodeKeyList(
+      {3, {{Kind::kNode, "n1", fingerprint, "https://h:2380", 1}, {Kind::kJoinToken, "", fingerprint, "", 1, 2}}});
+  return {file.substr(0, file.size() - sizeof(std::uint32_t))};
+}
+
+// The input is the file, or a peer's message, without its checksum.
+bool RunKeyList(std::string_view input) {
+  const auto decode = [](const Bytes& file) {
+    const Result<server::KeyList> list = server::DecodeKeyList(file.view());
+    return list.ok() ? std::optional(*list) : std::nullopt;
+  };
+  Writer fields;
+  fields.PutRaw(input);
+  const Bytes file(server::Seal(std::move(fields)));
+  CheckStable(file, decode, [](const server::KeyList& list) { return Bytes(server::EncodeKeyList(list)); });
+  return decode(file).has_value();
+}
+
+constexpr Parser kParsers[] = {{SaslSeeds, RunSasl},
+                               {JaasSeeds, RunJaas},
+                               {ChainSeeds, RunChain},
+                               {KeyStoreSeeds, RunKeyStore},
+                               {PrincipalRuleSeeds, RunPrincipalRules},
+                               {Rc2StoreSeeds, RunRc2Store},
+                               {ProfileSeeds, RunProfile},
+                               {KeyListSeeds, RunKeyList}};
 
 }  // namespace
 

@@ -40,7 +40,8 @@ void CheckAnswer(std::string_view answer, std::size_t limit) {
 std::vector<std::string> Seeds() {
   std::vector<std::string> seeds{"web.node.consul", "odd.service.consul.", "fd00::1"};
   for (const char* name : {"consul", "a.Web.service.dc1.consul", "_web._tcp.consul", "web.node.consul",
-                           "web.query.consul", "0a000001.addr.consul", "odd.service.consul", "1.0.0.10.in-addr.arpa"}) {
+                           "web.query.consul", "0a000001.addr.consul", "odd.service.consul", "1.0.0.10.in-addr.arpa",
+                           "web.service.http.port.dc1.dc.consul", "_web._http.service.consul"}) {
     for (const Type type : {Type::kSrv, Type::kTxt, Type::kAny}) {
       for (const int edns_bytes : {0, 700}) seeds.push_back(MakeQuery(name, type, edns_bytes));
     }

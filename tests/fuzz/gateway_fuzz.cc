@@ -114,6 +114,12 @@ std::vector<std::string> Seeds() {
       R"("failure":[{"request_txn":{"success":[{"request_range":{"key":"YQ=="}}]}}]})",
       "r/v3/kv/deleterange\n"
       R"({"key":"AA==","range_end":"AA==","prev_kv":true})",
+      "a/v3/kv/increment\n"
+      R"({"key":"YS8y","by":"-9223372036854775808"})",
+      "r/v3/locks/follow-partitions\n"
+      R"({"name":"p","ticket":"1","after_token":"2"})",
+      "r/v3/locks/release-partitions\n"
+      R"({"name":"p","ticket":"1","session":"7","tokens":["2",3],"leaving":true,"after_token":"3"})",
       "r/v3/kv/compaction\n"
       R"({"revision":"2"})",
       "a/v3/watch\n"

@@ -144,6 +144,9 @@ void AddCalls(std::vector<std::string>* seeds) {
   acquire.set_session(Frontend::kLease);
   acquire.set_call(1);
   seeds->push_back(CallSeed(kRoot, "Locks/Acquire", {&acquire}));
+  acquire.set_mode(v1::PARTITIONED);
+  acquire.set_places(3);
+  seeds->push_back(CallSeed(kRoot, "Locks/Acquire", {&acquire}));
 }
 
 }  // namespace

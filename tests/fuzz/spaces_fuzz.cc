@@ -202,6 +202,21 @@ std::string CrossSpaceSeed(GroupId space, const coord::TxnRequest& txn) {
          EncodePropose(coord::ApplyPartActions{cross_space::Encode(steps)});
 }
 
+// Returns the steps in which two workers join a partitioned lock, and the first releases a partition and leaves.
+std::string PartitionsSeed() {
+  const auto join = [](std::int64_t session) {
+    return EncodePropose(coord::AcquireLock{.lock = "p",
+                                            .owner = "worker",
+                                            .session = session,
+                                            .ttl_ms = 1000,
+                                            .call = 1,
+                                            .mode = coord::LockMode::kPartitioned,
+                                            .places = 4});
+  };
+  const coord::TicketRef first{.lock = "p", .session = 1, .call = 1};
+  return join(1) + join(2) + EncodePropose(coord::ReleasePartitions{first, {6}, /*leaving=*/true, /*after_token=*/6});
+}
+
 // Each seed begins with a put, so that the other steps find a key.
 Inputs RequestSeeds() {
   const coord::RangeQuery range{{"a", "z", 1}, {1, 100}};
@@ -231,6 +246,9 @@ Inputs RequestSeeds() {
                       EncodeStep(kStatusFrame, "\3" + Encode(space, kPeer)) +
                       EncodeStep(kReplicasFrame, "\1\1\1" + Encode(space, id))};
   seeds.push_back(CrossSpaceSeed(space, txn));
+  seeds.push_back(PartitionsSeed());
+  seeds.push_back(EncodePropose(coord::IncrementRequest{"n", INT64_MAX}) +
+                  EncodePropose(coord::IncrementRequest{"n", 1}));
   for (const coord::Query& query : OneOfEach<coord::Query>())
     seeds.push_back(EncodeCall(MessageType::kRead, 2, true, false, query));
   for (const coord::CommandBody& body : OneOfEach<coord::CommandBody>()) seeds.push_back(EncodePropose(body));
