@@ -8,6 +8,26 @@ import sys
 from chromium import Page
 from harness.cluster import wait_for
 
+# Wraps fetch(), so that a test can hold or lose the console's next write. Reads always pass, unless `readsFail` is set.
+FAULTY_NETWORK = """{
+  window.realFetch ??= fetch;
+  window.network = {fault: %s, readsFail: false};
+  window.fetch = async (path, options) => {
+    const isWrite = /kv.txn$|znodes.(create|set|delete)$|locks.break$/.test(path) || /"method":"(PUT|DELETE)"/.test(options.body);
+    const fault = isWrite ? network.fault : network.readsFail && "lose request";
+    if (isWrite) network.fault = "";
+    if (fault === "hold") await new Promise(release => { network.release = release; });
+    if (fault === "lose request") throw new TypeError("Failed to fetch");
+    if (fault === "send twice") await realFetch(path, options);
+    const response = await realFetch(path, options);
+    if (fault === "proxy error") return new Response("Gateway Timeout", {status: 504});
+    if (fault === "lose response and reads") network.readsFail = true;
+    if (fault && fault.startsWith("lose response")) throw new TypeError("Failed to fetch");
+    return response;
+  };
+}"""
+TOP_DIALOG = "(Array.from(document.querySelectorAll('dialog[open]')).at(-1) ?? document)"
+
 
 class ConsolePage(Page):
     def __init__(self, url):
@@ -25,6 +45,25 @@ class ConsolePage(Page):
         self.run(f"location.hash = {json.dumps(fragment)}")
         self.settle()
         self.wait_until_loaded()
+
+    def load(self, method, **parameters):
+        """Sends a command that loads a page, and waits for that page."""
+        self.events.clear()
+        self.call(method, **parameters)
+        self.wait_for("Page.loadEventFired")
+
+    def log_out(self):
+        """The button reloads the page, so no script may run until the new page has loaded."""
+        assert self.run("document.getElementById('logout').checkVisibility()")
+        self.load("Runtime.evaluate", expression="setTimeout(() => document.getElementById('logout').click())")
+        self.shows("Overview", "#views")
+
+    def refresh(self):
+        """Updates the view now, which saves the wait for its timer."""
+        self.run("dispatchEvent(new Event('changed'))")
+
+    def disturb_next_write(self, fault):
+        self.run(FAULTY_NETWORK % json.dumps(fault))
 
     def wait_until_loaded(self):
         """The previous view stays on the screen while the next one loads."""
@@ -47,16 +86,46 @@ class ConsolePage(Page):
         """Focuses the link or button with this label, in the dialog if one is open, and presses Enter."""
         self.wait_until_loaded()
         wait_for(f"the control {label}", lambda: self.run(
-            "{ const found = Array.from((document.querySelector('dialog[open]') ?? document).querySelectorAll('a, button'))"
+            f"{{ const found = Array.from({TOP_DIALOG}.querySelectorAll('a, button:enabled'))"
             f".find(control => control.textContent === {json.dumps(label)}); found?.focus(); Boolean(found) }}"))
         self.press("Enter")
 
     def fill(self, **fields):
         for name, value in fields.items():
             wait_for(f"the field {name}", lambda: self.run(
-                f"{{ const found = (document.querySelector('dialog[open]') ?? document).querySelector('[name={name}], input#{name}');"
+                f"{{ const found = {TOP_DIALOG}.querySelector('[name={name}], input#{name}');"
                 "found?.focus(); found?.select(); found === document.activeElement }"))
             self.call("Input.insertText", text=value)
+
+    def value_of(self, name):
+        return self.run(f"{TOP_DIALOG}.querySelector('[name={name}]').value")
+
+    def tick(self, name):
+        self.run(f"{TOP_DIALOG}.querySelector('[name={name}]').click()")
+
+    def choose(self, name, option):
+        """Fires the events of a person's choice, in the browser's order."""
+        self.run(f"{{ const list = {TOP_DIALOG}.querySelector('[name={name}]'); list.value = {json.dumps(option)};"
+                 "for (const kind of ['input', 'change']) list.dispatchEvent(new Event(kind, {bubbles: true})); }")
+
+    def dialogs(self):
+        return self.run("document.querySelectorAll('dialog[open]').length")
+
+    def wait_for_dialogs(self, count):
+        wait_for(f"{count} open dialogs", lambda: self.dialogs() == count)
+
+    def discard_dialog(self):
+        self.press("Escape")
+        self.activate("Discard")
+        self.wait_for_dialogs(0)
+
+    def log_in(self, opener="Log in", **fields):
+        before = self.dialogs()
+        self.activate(opener)
+        self.wait_for_dialogs(before + 1)
+        self.fill(**fields)
+        self.press("Enter")
+        self.wait_for_dialogs(before)
 
     def press(self, key):
         """Returns the label of the element that has the focus afterwards."""
@@ -81,11 +150,17 @@ class ConsolePage(Page):
             self.screenshot(pathlib.Path(folder) / f"{name}.png")
 
     def check_view(self, name):
-        """Checks that every control has a name, and that the view fits a phone. Returns what a screen reader is given there."""
+        """Checks that every control has a name, and that the view fits each width. Returns what a screen reader is given on a phone."""
         self.save_screenshot(name)
+        too_wide = "Array.from(document.querySelectorAll('html, section, dialog')).some(one => one.scrollWidth > one.clientWidth)"
+        for width in (1280, 900):
+            self.call("Emulation.setDeviceMetricsOverride", width=width, height=860, deviceScaleFactor=1, mobile=False)
+            self.settle()
+            assert not self.run(too_wide), f"{name} scrolls sideways at {width} pixels"
+        self.save_screenshot(f"{name}-900")
         self.call("Emulation.setDeviceMetricsOverride", width=360, height=2000, deviceScaleFactor=1, mobile=True)
         self.settle()
-        assert self.run("document.documentElement.scrollWidth") <= 360, f"{name} scrolls sideways"
+        assert self.run("document.documentElement.scrollWidth") <= 360 and not self.run(too_wide), f"{name} scrolls sideways on a phone"
         spoken = self.read_aloud()
         assert all(label for role, label in spoken if role in ("button", "link", "textbox", "combobox", "table", "heading")), spoken
         self.save_screenshot(f"{name}-phone")

@@ -4,24 +4,31 @@
 Usage: console_test.py [case...]
 
 The cases share one cluster and one browser. The space `shop` has its only replica on n2, and the browser connects to n1.
+The cases of secure_console.py come last. They share a second cluster, and the same browser.
 """
 import concurrent.futures
 import contextlib
+import dataclasses
+import itertools
 import json
 import re
 import subprocess
 import time
 import urllib.parse
 import urllib.request
+from collections.abc import Callable
 
+import secure_console
 from console_page import ConsolePage, require_chromium
 from harness.cluster import QUORATE, CommandFailed, free_ports, run, wait_for
 from harness.degraded import http
 from harness.spaces import SpacesCluster, b64
+from harness.suite import named_case
 from harness.zookeeper import wire as zk
 
 MARKUP = "<img src=x onerror=console.error(1)>"
 OWN_PORT, ZOOKEEPER_PORT, CONSUL_PORT = free_ports(3)
+serial_numbers = itertools.count()
 
 
 def consul(method, path, body=""):
@@ -123,10 +130,11 @@ def check_create_edit_and_delete(model, key, read, write):
     page.fill(key=key, value="a second time")
     page.activate("Create")
     page.shows("exists already", "dialog [role=alert]")
-    page.press("Escape")
+    page.discard_dialog()
     for opener, action in (("Edit", "Save"), ("Delete", "Delete")):
         page.activate(opener)
         write(f"before {action}")
+        page.refresh()
         page.shows(f"before {action}", "#value")
         page.activate(action)
         page.shows("has changed", "dialog [role=alert]")
@@ -134,12 +142,15 @@ def check_create_edit_and_delete(model, key, read, write):
         page.press("Escape")
     page.activate("Edit")
     write("in between")
+    page.refresh()
     page.shows("in between", "#value")
     write("before Delete")  # The value is the one in the dialog again, but the version is not.
+    page.refresh()
     page.shows("before Delete", "#value")
+    page.fill(value="edited")
     page.activate("Save")
     page.shows("has changed", "dialog [role=alert]")
-    page.press("Escape")
+    page.discard_dialog()
     page.activate("Edit")
     page.fill(value="edited")
     page.activate("Save")
@@ -166,13 +177,197 @@ def etcd_edits_never_overwrite_and_keep_the_lease():
     page.activate("Save")
     page.shows("Earlier version")
     assert cluster.get("shop", "lines") == "a\r\nb"
-    for key, converted in (("lines", ["hexadecimal", "61 0d 0a 62"]), ("tree/k000", ["hexadecimal", "78"])):
-        page.open(f"#/data?space=shop&key={key}")
-        page.shows(key, "section:last-child h2")
+
+
+def open_entry(key, model=""):
+    page.open(f"#/data?space=shop&model={model}&folder=none/&key={key}")
+    page.shows(key, "#entry h2")
+
+
+def changing_the_encoding_changes_neither_the_value_nor_the_diff():
+    # The last two values cannot be edited as text, so they stay in hexadecimal.
+    for value, shown in (("8080", "38 30 38 30"), ("x", "78"), ("a\r\nb", "61 0d 0a 62"), ("\0", "00")):
+        key = f"encoded/{value.encode().hex()}"
+        cluster.put("shop", key, value)
+        open_entry(key)
         page.activate("Edit")
-        assert page.run("{ const {encoding, value} = document.querySelector('dialog form').elements; encoding.selectedIndex ^= 1;"
-                        "encoding.dispatchEvent(new Event('change')); [encoding.value, value.value] }") == converted
+        for choice in ("hexadecimal", "text", "hexadecimal"):
+            if page.value_of("encoding") != choice:
+                page.choose("encoding", choice)
+            assert "The value is unchanged." in page.text("dialog"), (value, choice)
+        assert (page.value_of("encoding"), page.value_of("value")) == ("hexadecimal", shown)
         page.press("Escape")
+        assert page.dialogs() == 0, "there is nothing to discard"
+
+
+def a_diff_shows_its_change_without_scrolling():
+    fields = {f"field{number}": number for number in range(60)}
+    lines = "".join(f"line {number}\n" for number in range(60))
+    changes = [(json.dumps(fields), json.dumps(fields | {"field40": "new"}), '"field40": "new"'),
+               (lines, lines.replace("line 40", "line forty"), "line forty"),
+               ("a" * 5000 + "old" + "z" * 5000, "a" * 5000 + "new" + "z" * 5000, "anewz"),
+               ('{"a":1}', '{"a": 1}', '{"a": 1}'),
+               ("\0", "00", "30 30")]
+    is_in_sight = "document.querySelector('#{0} ins').getBoundingClientRect().bottom <= document.getElementById('{0}').getBoundingClientRect().bottom"
+    for number, (before, after, shown) in enumerate(changes):
+        cluster.put("shop", f"diffs/{number}", before)
+        open_entry(f"diffs/{number}")
+        page.activate("Edit")
+        page.choose("encoding", "hexadecimal")
+        page.fill(value=after.encode().hex())
+        page.shows(shown, "#preview ins")
+        assert page.run(is_in_sight.format("preview")), shown
+        page.save_screenshot(f"diff-{number}")
+        page.activate("Save")
+        page.wait_for_dialogs(0)
+        page.activate("Earlier version")
+        page.shows(shown, "#diff ins")
+        assert page.run(is_in_sight.format("diff")), shown
+
+
+@dataclasses.dataclass
+class Model:
+    """Reads and writes one entry as another client would. The value None stands for a missing entry."""
+    name: str
+    key: str
+    read: Callable
+    write: Callable
+
+    def open_dialog(self, opener):
+        """Opens a dialog that would write "mine", or delete the entry. Returns the label of its button, and the value that it aims at."""
+        old = f"old {next(serial_numbers)}"  # The page may still show an earlier value.
+        self.write(None if opener == "Create" else old)
+        open_entry(self.key, self.name)
+        page.refresh()
+        page.shows(*(("This key does not exist.", "#entry") if opener == "Create" else (old, "#value")))
+        page.activate(opener)
+        if opener == "Create":
+            page.fill(key=self.key)
+        if opener != "Delete":
+            page.fill(value="mine")
+        return {"Create": ("Create", "mine"), "Edit": ("Save", "mine"), "Delete": ("Delete", None)}[opener]
+
+
+def models(name):
+    def write_key(value):
+        if value is None:
+            cluster.call("kv/deleterange", {"key": b64(name)}, "shop")
+        else:
+            cluster.put("shop", name, value)
+
+    def read_consul():
+        return consul("GET", f"kv/{name}?raw") if name in json.loads(consul("GET", "kv/?keys")) else None
+
+    def read_znode():
+        return session.current(zk.get_data(path)).value[0].decode() if name in session.current(zk.get_children("/")).value else None
+
+    def write_znode(value):
+        if read_znode() is not None:
+            session.ok(zk.delete(path))
+        if value is not None:
+            session.ok(zk.create(path, value.encode()))
+
+    path = f"/{name}"
+    consul("PUT", "kv/not-empty")
+    yield Model("", name, lambda: cluster.get("shop", name), write_key)
+    yield Model("consul", name, read_consul, lambda value: consul("DELETE" if value is None else "PUT", f"kv/{name}", value or ""))
+    with zookeeper() as session:
+        yield Model("zookeeper", path, read_znode, write_znode)
+
+
+def check_pending_dialog(action):
+    page.disturb_next_write("hold")
+    page.activate(action)
+    wait_for("the request", lambda: page.run("Boolean(network.release)"))
+    assert "cannot be cancelled" in page.text("dialog [role=status]")
+    page.run("document.querySelectorAll('dialog button').forEach(button => button.click())")
+    for _ in range(3):
+        page.press("Escape")
+    assert page.dialogs() == 1
+    page.save_screenshot("pending")
+    page.run("network.release()")
+    page.wait_for_dialogs(0)
+
+
+def a_dialog_stays_open_while_its_request_is_pending():
+    model = next(models("pending"))
+    for opener in ("Create", "Edit", "Delete"):
+        action, goal = model.open_dialog(opener)
+        check_pending_dialog(action)
+        assert model.read() == goal
+    page.activate("Restore this value")
+    check_pending_dialog("Restore")
+    assert model.read().startswith("old")
+
+
+def after_a_lost_response_the_console_says_what_is_stored():
+    # Each row has the dialog, the fault, the dialog's message if it stays open, and the notice after it has closed.
+    rows = [("Create", "lose response", None, "not confirmed, but the key has your value now"),
+            ("Delete", "proxy error", None, "not confirmed, but the key is deleted now"),
+            ("Edit", "send twice", None, "The key has your value already"),
+            ("Edit", "lose response and reads", "the outcome is unknown", "not confirmed, but the key has your value now"),
+            ("Edit", "lose request", "unchanged so far, but the request may still take effect", "")]
+    for model in models("lost"):
+        for opener, fault, problem, notice in rows:
+            action, goal = model.open_dialog(opener)
+            page.disturb_next_write(fault)
+            page.activate(action)
+            if problem:
+                page.shows(problem, "dialog [role=alert]")
+                page.run("network.readsFail = false")
+                page.activate(action)
+            page.wait_for_dialogs(0)
+            assert notice in page.text("#notice") and model.read() == goal, (model.name, opener, fault)
+
+
+def a_colliding_write_shows_the_other_value_and_replaces_it_only_on_request():
+    for model in models("collided"):
+        for opener, theirs in (("Create", [MARKUP]), ("Edit", [MARKUP, "again"]), ("Edit", [None]), ("Delete", [MARKUP])):
+            action, goal = model.open_dialog(opener)
+            for value in theirs:
+                model.write(value)
+                for _ in range(2):
+                    page.activate(action)
+                    page.shows("tick the box", "dialog [role=alert]")
+                    assert (value or "does not exist") in page.text("#conflict") and model.read() == value, (model.name, opener)
+                page.tick("overwrite")
+            if theirs == [MARKUP, "again"]:
+                assert page.text("#preview del") == "- again\n"
+                page.save_screenshot("conflict")
+            page.activate(action)
+            page.wait_for_dialogs(0)
+            assert model.read() == goal, (model.name, opener)
+
+
+def a_dialog_asks_before_it_discards_text():
+    model = next(models("unsaved"))
+    for opener in ("Create", "Edit"):
+        model.open_dialog(opener)
+        page.activate("Cancel")
+        for _ in range(3):
+            page.press("Escape")
+        page.shows("Your text is not saved", "dialog [role=alert]")
+        assert page.dialogs() == 1 and page.value_of("value") == "mine"
+        assert not page.run("dispatchEvent(new Event('beforeunload', {cancelable: true}))"), "the browser asks before it leaves the page"
+        page.discard_dialog()
+        assert model.read() != "mine" and page.run("dispatchEvent(new Event('beforeunload', {cancelable: true}))")
+
+
+def a_deleted_key_is_found_and_restored_without_its_name():
+    key = 'trash/é "x"'
+    cluster.put("shop", key, "first")
+    cluster.put("shop", key, "last")
+    cluster.call("kv/deleterange", {"key": b64(key)}, "shop")
+    page.open("#/data?space=shop&folder=trash/")
+    page.activate("Restore a deleted key")
+    page.lists("Deleted keys", [key])
+    page.check_view("deleted-keys")
+    page.activate(key)
+    page.shows("last", "#deleted-value")
+    page.activate("Restore this value")
+    page.activate("Restore")
+    page.shows("last", "#value")
+    assert cluster.get("shop", key) == "last"
 
 
 def an_edit_does_not_overwrite_a_recreated_space():
@@ -247,7 +442,7 @@ def deleted_key_shows_who_deleted_it_and_its_last_value():
     (_, _, caller, address, change), = page.rows("Changes")
     assert caller == "(anonymous)" and address.startswith("127.0.0.1:") and change.endswith(key.replace('"', r"\x22")), change
     page.activate(revision)
-    page.shows(MARKUP, "#diff")
+    page.shows(MARKUP, "#deleted-value")
     page.check_view("changes")
 
     deleted_at = page.rows("Changes")[0][0]
@@ -273,7 +468,7 @@ def an_edit_shows_its_diff_asks_about_broken_json_and_can_be_taken_back():
     page.activate("Save")
     page.shows("the new one is not", "dialog [role=alert]")
     assert cluster.get("shop", "edited") == good
-    page.run("document.querySelector('[name=consent]').click()")
+    page.tick("consent")
     page.activate("Save")
     page.shows(good[:-1], "#value")
 
@@ -362,10 +557,62 @@ def locks_show_queues_cycles_and_sessions_and_break_with_a_reason():
         assert cluster.get("shop", "quorate/dtx/service") is None, "looking at a space writes nothing"
         assert page.rows("ZooKeeper sessions") and page.rows("Consul sessions")[0][1] == "worker"
         assert [[row[0], row[1], row[6]] for row in page.rows("Transactions across spaces")] == [[begun["id"], "shop", "stock"]]
+        assert "held by transaction" not in page.text(), "the search for locks does not wait for the transaction's key"
         page.check_view("locks")
     page.open("#/locks")
     wait_for("the open transaction", lambda: [row[:3] for row in page.rows("Transactions with databases")] == [[begun["id"], "open", "orders"]])
     cluster.call("dtx/abort", {"id": begun["id"]})
+
+
+def breaking_a_lock_reports_what_is_known():
+    lease = cluster.call("lease/grant", {"TTL": 3000}, "shop")["ID"]
+    for fault, notice in (("hold", ""), ("lose response", "this holder has lost the lock now"), ("lose request", "")):
+        cluster.call("locks/acquire", {"name": "stuck", "session": lease, "owner": fault}, "shop")
+        page.open("#/locks?space=shop&search=stuck")
+        page.refresh()
+        page.shows(fault, "table[aria-label=Locks]")
+        page.activate("Break")
+        page.fill(why="it hangs")
+        if fault == "hold":
+            check_pending_dialog("Break the lock")
+        else:
+            page.disturb_next_write(fault)
+            page.activate("Break the lock")
+        if fault == "lose request":
+            page.shows("the outcome is unknown", "dialog [role=alert]")
+            page.activate("Break the lock")
+        page.wait_for_dialogs(0)
+        assert notice in page.text("#notice") and "locks" not in cluster.call("locks/list", {"prefix": "stuck"}, "shop"), fault
+    cluster.call("lease/revoke", {"ID": lease}, "shop")
+
+
+def locks_of_consul_sessions_and_etcds_recipes_are_listed_without_an_age():
+    sessions = [json.loads(consul("PUT", "session/create", settings))["ID"] for settings in ({}, {"TTL": "1h"})]
+    for number, session in enumerate(sessions):
+        consul("PUT", f"kv/held/{number}?acquire={session}")
+    put_all([f"a-crowd/{number}" for number in range(1100)])  # The first page of keys does not reach the lock.
+    with contextlib.ExitStack() as stack:
+        holder = subprocess.Popen([QUORATE, "lock", f"job{MARKUP}", "--ttl", "3000", "--endpoints", f"127.0.0.1:{OWN_PORT}"], stdout=subprocess.PIPE)
+        stack.enter_context(holder)
+        stack.callback(holder.terminate)
+        held = holder.stdout.readline().decode().strip()
+        waiting = f"job{MARKUP}/1"  # It sorts before the holder's key, but is younger.
+        cluster.call("lease/grant", {"ID": 1, "TTL": 3000}, "shop")
+        for key in (waiting, "job-without-a-lock/2"):
+            cluster.call("kv/put", {"key": b64(key), "lease": 1}, "shop")
+
+        for search in ("job", ""):
+            page.open(f"#/locks?space=shop&search={search}")
+            assert [row[:3] for row in page.rows("Locks made of keys")] == [[f"job{MARKUP}", "holds", held], ["", "waits, no. 1", waiting]]
+        rows = {row[0]: row[6:9] for row in page.rows("Locks")}
+        assert rows["consul:held/0"] == ["", "not known", "no TTL"] and rows["consul:held/1"][:2] == ["", "not known"], rows
+        assert " h " in rows["consul:held/1"][2] and "There may be more" not in page.text()
+        page.check_view("other-locks")
+
+    cluster.call("lease/revoke", {"ID": 1}, "shop")
+    cluster.call("kv/deleterange", {"key": b64("a-crowd/"), "range_end": b64("a-crowd0")}, "shop")
+    for session in sessions:
+        consul("PUT", f"session/destroy/{session}")
 
 
 def a_partitioned_lock_shows_the_owner_of_each_partition():
@@ -441,7 +688,18 @@ def clients_show_the_prefixes_in_use_as_text():
     page.check_view("clients")
 
 
+def a_login_claims_only_what_the_server_has_checked():
+    page.open("#/data?space=shop")
+    page.log_in(consulToken="made up")
+    assert "The Consul token is not used" in page.text("#notice") and page.text("#login") == "Log in"
+    page.log_in(digest="ann:pw")
+    page.shows("Using a ZooKeeper digest", "#login")
+    page.log_out()
+    assert page.text("#login") == "Log in" and not page.run("document.getElementById('logout').checkVisibility()")
+
+
 def with_users_the_console_asks_for_a_login():
+    assert "needs no login" in cluster.quorate("auth", "console").stdout and not cluster.call("auth/status").get("enabled")
     cluster.put("shop", "secret", "for root")
     for path, body in (("user/add", {"name": "root", "password": "pw"}), ("role/add", {"name": "root"}),
                        ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
@@ -466,74 +724,44 @@ def a_view_links_to_the_other_members_when_its_member_is_down():
     assert page.run("Array.from(document.querySelectorAll('#outage a'), link => link.href)") == [f"http://{cluster.members[1].etcd}/console/#/locks"]
 
 
-def after_the_secure_setup_one_command_gets_a_browser_in():
-    assert "needs no login" in cluster.quorate("auth", "console").stdout and not cluster.call("auth/status").get("enabled")
-    with SpacesCluster(2, start=False) as secure:
-        tls = secure.directory / "tls"
-        subprocess.run([QUORATE, "tls", "init", "n1=127.0.0.1,127.0.0.2", "--dir", tls], check=True, capture_output=True)
-        secure.flags = ("--tls-dir", tls / "members/n1", "--bcrypt-cost", "4")
-        secure.members[0].start("--require-auth")
-        secure.members[1].start()
-
-        def as_root(*words):
-            return secure.quorate(*words, "--cacert", tls / "ca.crt", "--cert", tls / "clients/root.crt", "--key", tls / "clients/root.key",
-                                  at=secure.members[0]).stdout
-        wait_for("n2 to publish its address", lambda: secure.members[1].etcd in as_root("member", "list"))
-        try:
-            raise AssertionError(as_root("auth", "console"))
-        except CommandFailed as refusal:
-            assert "n2 is unreachable, or lacks --require-auth" in str(refusal), refusal
-        secure.members[1].kill()
-        secure.members[1].start("--require-auth")
-        as_root("upgrade", "check", "--wait", "2m")
-        wait_for("a space", lambda: as_root("space", "create", "tenant"))
-        assert secure.quorate("auth", "console", "--cacert", tls / "ca.crt", check=False).returncode == 1
-        with ConsolePage("about:blank") as browser:
-            browser.call("Security.setIgnoreCertificateErrors", ignore=True)
-            for space in ("default", "tenant"):
-                as_root("put", f"of-{space}", "x", "--space", space)
-                old = json.loads(as_root("auth", "console", "--json", "--space", space))
-                new = json.loads(as_root("auth", "console", "--json", "--space", space, "--user", "{user}:{password}".format(**old)))
-                browser.call("Page.navigate", url=new["url"])
-                wait_for("the space", lambda: browser.run("document.getElementById('space')?.value") == space)
-                browser.activate("Data")
-                browser.shows("Log in to see this")
-                browser.activate("Log in")
-                browser.fill(user=old["user"], password=old["password"])
-                browser.press("Enter")
-                browser.shows("authentication failed", "dialog [role=alert]")
-                browser.fill(password=new["password"])
-                browser.press("Enter")
-                browser.lists("Keys", [f"of-{space}"])
-
-
 def no_script_has_failed():
     assert page.script_errors() == [], page.script_errors()
 
 
 @contextlib.contextmanager
 def shared_cluster():
-    global cluster, page
+    global cluster, page, secure
     with SpacesCluster(2, flags=("--bcrypt-cost", "4", "--snapshot-rate", "1KiB")) as cluster:
         cluster.create("shop", "--on", "n2", "--listen", f":{OWN_PORT}", "--listen-zookeeper", f":{ZOOKEEPER_PORT}",
                        "--listen-consul", f":{CONSUL_PORT}")
         wait_for("Consul's port", lambda: consul("GET", "catalog/nodes"))
-        with ConsolePage(f"http://{cluster.members[0].etcd}/console/") as page:
+        with ConsolePage(f"http://{cluster.members[0].etcd}/console/") as page, secure_console.SecureCluster() as secure:
             yield
+
+
+def on_secure_cluster(case):
+    secure.start_once()
+    case(secure, page)
 
 
 if __name__ == "__main__":
     require_chromium()
     run([keys_form_a_tree_with_paging_search_and_live_updates, etcd_edits_never_overwrite_and_keep_the_lease,
-         an_edit_does_not_overwrite_a_recreated_space,
-         consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite, json_is_indented_and_earlier_versions_are_compared,
+         consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite,
+         changing_the_encoding_changes_neither_the_value_nor_the_diff, a_diff_shows_its_change_without_scrolling,
+         a_dialog_stays_open_while_its_request_is_pending, after_a_lost_response_the_console_says_what_is_stored,
+         a_colliding_write_shows_the_other_value_and_replaces_it_only_on_request, a_dialog_asks_before_it_discards_text,
+         a_deleted_key_is_found_and_restored_without_its_name, an_edit_does_not_overwrite_a_recreated_space,
+         json_is_indented_and_earlier_versions_are_compared,
          deleted_key_shows_who_deleted_it_and_its_last_value,
          an_edit_shows_its_diff_asks_about_broken_json_and_can_be_taken_back,
          consuls_ui_leads_to_services_with_their_checks, locks_show_queues_cycles_and_sessions_and_break_with_a_reason,
+         breaking_a_lock_reports_what_is_known, locks_of_consul_sessions_and_etcds_recipes_are_listed_without_an_age,
          a_partitioned_lock_shows_the_owner_of_each_partition, spaces_show_replicas_zones_quotas_and_moves,
          clients_show_the_prefixes_in_use_as_text, listings_show_counts_and_sizes_in_each_model,
          consul_listing_continues_after_a_folder_at_the_end_of_a_page, a_key_far_down_the_list_opens_in_sight,
          a_search_says_that_nothing_matches_only_if_it_has_seen_all_names,
-         the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client, with_users_the_console_asks_for_a_login,
-         after_the_secure_setup_one_command_gets_a_browser_in, a_view_links_to_the_other_members_when_its_member_is_down,
+         the_root_of_each_port_leads_a_browser_to_the_console_and_no_other_client, a_login_claims_only_what_the_server_has_checked,
+         with_users_the_console_asks_for_a_login, a_view_links_to_the_other_members_when_its_member_is_down,
+         *(named_case(case.__name__, on_secure_cluster, case) for case in secure_console.CASES),
          no_script_has_failed], setup=shared_cluster)

@@ -26,8 +26,12 @@ def check_verdict_and_members(page, cluster, shown):
     wait_for("role, lag, contact, disk and quota of all", all_are_described)
     titles = page.run("Array.from(document.querySelectorAll('h2'), title => title.textContent)")
     assert titles[0].startswith(("Well: ", "Warning: ", "Critical: ")), titles  # This machine's disk may be slow.
-    assert titles[1:7] == ["Members", "Requests per second writes reads", "Watches", "Write latency, ms p50 p99", "Read latency, ms p50 p99",
-                           f"This member, {shown.name}"], titles
+    name = shown.name
+    assert titles[1:7] == ["Members", f"Requests per second on {name} writes reads", f"Watches on {name}", f"Write latency on {name}, ms p50 p99",
+                           f"Read latency on {name}, ms p50 p99", f"This member, {name}"], titles
+    assert f"only the clients of {name}" in page.text("#plot-scope")
+    links = page.run("Array.from(document.querySelectorAll('#plot-scope a'), link => link.href)")
+    assert sorted(links) == sorted(f"http://{member.etcd}/console/" for member in cluster.members if member is not shown), links
 
 
 def check_keyboard_and_screen_reader(page):

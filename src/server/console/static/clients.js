@@ -16,7 +16,8 @@ const nameCells = row => [styled("mono wide", row.estimated && "~", row.name ?? 
 function exampleCell({example}) {
   if (!example) return "";
   const {operation, key, caller, address, address_is_reported, user_agent} = example;
-  return [operation, key, `by ${caller} from ${address}`, address_is_reported && "(reported)", user_agent].filter(Boolean).join(" ");
+  const parts = [operation, key, `by ${caller} from ${address}`, address_is_reported && "(reported)", user_agent];
+  return styled("wide", parts.filter(Boolean).join(" "));
 }
 
 /** @param {string} title @param {string} column @param {any[] | undefined} rows */

@@ -57,7 +57,7 @@ function breadcrumbs(route, store, folder) {
  * @param {Route} route @param {Store} store @param {string} folder
  */
 async function loadPage(route, store, folder) {
-  const id = route.with({key: "", revision: "", changes: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
+  const id = route.with({key: "", revision: "", changes: "", deleted: ""}).url, stamp = await store.stamp?.(folder), start = performance.now();
   if (last?.id === id && (start < last.reuseUntil || (stamp && stamp === last.stamp))) return last.page;
   const text = route.get("search"), after = route.get("after");
   const page = (text ? search(store, folder, after, text) : store.list(folder, after)).then(async found => {
@@ -88,8 +88,10 @@ async function listing(route, store, folder) {
   });
   const isWhole = page.next === null && !route.get("after");
   const noMatch = isWhole ? "No name matches." : "There is no match on this page.";
+  const mayHideKeys = await store.mayHideKeys?.();
   return [
-    table("Keys", ["name", "contains", "size"], rows, text ? noMatch : "This folder is empty."),
+    table("Keys", ["name", "contains", "size"], rows, text ? noMatch : mayHideKeys ? "No key is visible here." : "This folder is empty."),
+    mayHideKeys && note("The list has only the keys that you may read."),
     text && note(`Searched ${count(page.searched)} names${page.next === null ? "." : ". There are more on the next page."}`),
     route.pager(page.next),
   ];
@@ -105,7 +107,8 @@ export async function dataView(route) {
   // The controls stay if the listing fails, because a user may be allowed to read only another folder.
   keys.firstElementChild?.after(
     route.form("Show", {folder: store.root ? "Folder" : "Folder or prefix", search: "Search names below it"}),
-    h("div", {class: "bar"}, button("Create", () => openCreateDialog(route, store, folder)),
+    h("p", {class: "bar"}, button("Create", () => openCreateDialog(route, store, folder)),
+      !route.get("model") && route.with({deleted: "1", key: "", revision: "", changes: ""}).link("Restore a deleted key"),
       !route.get("model") && route.with({ledger: ledger ? "" : "shown"}).link(`${ledger ? "Hide" : "Show"} Quorate's ledger keys`)),
     breadcrumbs(route, store, folder));
   const tabs = MODELS.map(([model, title]) => route.to("data", {model}).link(title, model === route.get("model")));

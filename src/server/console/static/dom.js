@@ -4,6 +4,7 @@
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: Event) => unknown)>} Attributes */
 
 const HANDLERS = /** @type {const} */ (["onclick", "onsubmit"]);
+const MANY_COLUMNS = 8;
 
 /**
  * Creates an element. An attribute that is false or undefined is left out, and so is such a child.
@@ -76,7 +77,7 @@ export function table(label, columns, rows, empty = "None.") {
   if (rows.length === 0) return note(empty);
   const cells = (/** @type {Child[]} */ row) =>
     columns.map((column, at) => h(at ? "td" : "th", at ? {"data-label": column} : {scope: "row"}, row[at]));
-  return h("table", {"aria-label": label},
+  return h("table", {"aria-label": label, class: columns.length > MANY_COLUMNS && "many-columns"},
     h("thead", {}, h("tr", {}, ...columns.map(column => h("th", {scope: "col"}, column)))),
     h("tbody", {}, ...rows.map(row => h("tr", {}, ...cells(row)))));
 }

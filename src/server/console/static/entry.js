@@ -1,42 +1,21 @@
 // Shows one key or znode, with its earlier versions, and the dialogs that change it.
 import {nameOf} from "./api.js";
-import {fromHex, fromText, label, toHex, toText} from "./bytes.js";
+import {fromText, label, toText} from "./bytes.js";
 import {changesOf} from "./changes.js";
+import {lastRevisionOf, recentDeletions} from "./deleted.js";
 import {field, input, openDialog} from "./dialog.js";
-import {diff} from "./diff.js";
+import {diffValues} from "./diff.js";
 import {button, facts, h, loadSection, messageOf, note, section} from "./dom.js";
-import {jsonType, plain, pretty, size} from "./format.js";
-import {CHANGED} from "./stores.js";
+import {createEditor} from "./editor.js";
+import {jsonType, pretty, size} from "./format.js";
+import {Write} from "./write.js";
 
 /** @typedef {import("./route.js").Route} Route */
 /** @typedef {import("./stores.js").Store} Store */
 /** @typedef {import("./stores.js").Entry} Entry */
 
-/** A text area turns carriage returns into line feeds, so a value with one is no editable text. @param {string} value */
-const editableText = value => value.includes("\r") ? null : toText(value);
-/** @param {string} text @param {string} encoding */
-const parseValue = (text, encoding) => encoding === "text" ? fromText(text) : fromHex(text);
-/** @param {Record<string, string>} values */
-const valueOf = ({value, encoding}) => parseValue(value, encoding);
-
-/** Creates the fields for a value. Changing the encoding converts the field, and never changes the value. */
-function valueFields(value = "") {
-  const text = editableText(value), problem = h("p", {class: "bad"});
-  const area = /** @type {HTMLTextAreaElement} */ (h("textarea", {name: "value", spellcheck: "false"}, text ?? toHex(value)));
-  const encoding = /** @type {HTMLSelectElement} */ (h("select", {name: "encoding"}, h("option", {}, "text"), h("option", {}, "hexadecimal")));
-  encoding.value = text === null ? "hexadecimal" : "text";
-  encoding.onchange = () => {
-    const previous = encoding.value === "text" ? "hexadecimal" : "text";
-    try {
-      const bytes = parseValue(area.value, previous), converted = previous === "text" ? toHex(bytes) : editableText(bytes);
-      if (converted === null) throw new Error("This value cannot be edited as text.");
-      [area.value, problem.textContent] = [converted, ""];
-    } catch (error) {
-      [encoding.value, problem.textContent] = [previous, messageOf(error)];
-    }
-  };
-  return [field("Value", area), field("Edit as", encoding), problem];
-}
+/** Only etcd's keys have earlier versions in the store. @param {Route} route */
+const hasVersions = route => !route.get("model");
 
 /** Says where a dialog writes, because all models and spaces may have a key of the same name. @param {Route} route */
 function whereNote(route) {
@@ -46,83 +25,87 @@ function whereNote(route) {
 
 /** @param {Route} route @param {Store} store @param {string} folder */
 export function openCreateDialog(route, store, folder) {
-  const name = field("Name", input("key", {value: toText(folder) ?? "", required: true, class: "mono"}));
-  openDialog("Create", [whereNote(route), name, ...valueFields()], "Create", async values => {
-    await store.create(fromText(values.key), valueOf(values));
-    route.with({key: fromText(values.key), revision: ""}).go();
-  });
+  const name = input("key", {value: toText(folder) ?? "", required: true, class: "mono"});
+  const editor = createEditor(), write = new Write(store, null);
+  openDialog("Create", [whereNote(route), field("Name", name), editor.element, write.element], "Create", async () => {
+    const key = fromText(name.value), notice = await write.attempt(key, editor.value());
+    route.with({key, revision: ""}).go();
+    return notice;
+  }, () => editor.isEdited() || name.value !== name.defaultValue);
 }
 
-/**
- * If the space has been recreated or restored, an entry with another value may have the same version.
- * @param {Store} store @param {Entry} entry
- */
-async function checkValue(store, entry) {
-  if ((await store.get(entry.key))?.value !== entry.value) throw new Error(CHANGED);
-}
-
-/** Shows what a write would change. JSON is indented, unless that would hide the change. @param {string} before @param {string} after */
-function preview(before, after) {
-  if (before === after) return note("The value is unchanged.");
-  const indents = jsonType(before) === "object" && jsonType(after) === "object" && pretty(before) !== pretty(after);
-  const show = indents ? pretty : plain;
-  return h(diff(show(before), show(after)), {id: "preview", "aria-label": "Changes to save"});
+/** Creates an element that shows what a write would change, and a function that updates it. @param {Write} write @param {() => string} value */
+function createPreview(write, value) {
+  const element = h("div");
+  function update() {
+    try {
+      const isSame = write.storedValue === value();
+      element.replaceChildren(isSame ? note("The value is unchanged.")
+        : h(diffValues(write.storedValue, value()), {id: "preview", "aria-label": "Changes to save"}));
+    } catch (error) {
+      element.replaceChildren(note(messageOf(error)));
+    }
+  }
+  update();
+  return {element, update};
 }
 
 /** @param {Route} route @param {Store} store @param {Entry} entry */
 function openEditDialog(route, store, entry) {
-  const fields = h("div", {}, ...valueFields(entry.value)), changes = h("div", {}, preview(entry.value, entry.value));
-  const consent = /** @type {HTMLInputElement} */ (h("input", {type: "checkbox", name: "consent"}));
+  const editor = createEditor(entry.value), write = new Write(store, entry), preview = createPreview(write, editor.value);
+  const consent = input("consent", {type: "checkbox"});
   const question = h("label", {class: "warning choice", hidden: true}, consent, "Save it although it is no longer valid JSON");
-  const breaksJson = (/** @type {string} */ value) => jsonType(entry.value) !== null && jsonType(value) === null;
 
-  fields.oninput = () => {
-    const {value, encoding} = /** @type {any} */ (consent.form).elements;
-    try {
-      changes.replaceChildren(preview(entry.value, parseValue(value.value, encoding.value)));
-    } catch (error) {
-      changes.replaceChildren(note(messageOf(error)));
-    }
-  };
-  openDialog(`Edit ${label(entry.key)}`, [whereNote(route), fields, changes, question], "Save", async values => {
-    const value = valueOf(values);
-    question.hidden = !breaksJson(value);
-    if (breaksJson(value) && !consent.checked) throw new Error("The stored value is valid JSON, and the new one is not. Nothing was written.");
-    await checkValue(store, entry);
-    await store.update(entry, value);
-  });
+  editor.element.oninput = preview.update;
+  openDialog(`Edit ${label(entry.key)}`, [whereNote(route), editor.element, preview.element, question, write.element], "Save", async () => {
+    const value = editor.value(), breaksJson = jsonType(write.storedValue) !== null && jsonType(value) === null;
+    question.hidden = !breaksJson;
+    if (breaksJson && !consent.checked) throw new Error("The stored value is valid JSON, and the new one is not. To save it, tick the box.");
+    return write.attempt(entry.key, value).finally(preview.update);
+  }, editor.isEdited);
 }
 
-/** `entry` has no version if the key does not exist. @param {Route} route @param {Store} store @param {Entry} entry @param {Entry} old */
+/** @param {Route} route @param {Store} store @param {Entry | null} entry Null if the key does not exist. @param {Entry} old */
 function openRestoreDialog(route, store, entry, old) {
-  const hadLease = !entry.version && old.facts.some(([name, value]) => name === "lease" && value);
-  const content = [whereNote(route), hadLease && note("The key had a lease. It comes back without one."), preview(entry.value, old.value)];
-  openDialog(`Restore ${label(entry.key)} as of revision ${old.version}?`, content, "Restore", async () => {
-    if (entry.version) await checkValue(store, entry);
-    await (entry.version ? store.update(entry, old.value) : store.create(entry.key, old.value));
+  const write = new Write(store, entry), preview = createPreview(write, () => old.value);
+  const hadLease = !entry && old.facts.some(([name, value]) => name === "lease" && value);
+  const content = [whereNote(route), hadLease && note("The key had a lease. It comes back without one."), preview.element, write.element];
+  openDialog(`Restore ${label(old.key)} as of revision ${old.version}?`, content, "Restore", async () => {
+    const notice = await write.attempt(old.key, old.value).finally(preview.update);
     route.with({revision: ""}).go();
+    return notice;
   });
 }
 
 /** @param {Route} route @param {Store} store @param {Entry} entry */
-function actions(route, store, entry) {
-  const edit = () => openEditDialog(route, store, entry);
-  const undoable = route.get("model") ? "Only a backup can bring it back." : "quorate undo can bring it back until its history is compacted.";
-  const remove = () => openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note(undoable)], "Delete",
-    () => checkValue(store, entry).then(() => store.remove(entry)));
-  return h("div", {class: "bar"}, button("Edit", edit), button("Delete", remove));
+function openDeleteDialog(route, store, entry) {
+  const write = new Write(store, entry);
+  const undoable = hasVersions(route) ? "You can restore it until its history is compacted." : "Only a backup can bring it back.";
+  openDialog(`Delete ${label(entry.key)}?`, [whereNote(route), note(undoable), write.element], "Delete", async () => {
+    const notice = await write.attempt(entry.key, null);
+    // Only root can look up the last revision of a deleted key, so the URL keeps it.
+    if (hasVersions(route)) route.with({revision: write.stored?.version}).go();
+    return notice;
+  });
 }
 
-/** Shows how the version at the route's revision differs from the current one. @param {Route} route @param {Store} store @param {Entry} entry */
+/**
+ * Shows the version at a revision, and how it differs from the current one.
+ * @param {Route} route @param {Store} store @param {Entry | null} entry Null if the key does not exist.
+ */
 async function history(route, store, entry) {
-  const older = (/** @type {Entry} */ than) => than.earlier && route.with({revision: than.earlier}).link("Earlier version");
-  if (!route.get("revision")) return [h("p", {}, older(entry))];
-  const close = route.with({revision: ""}).link("Close");
+  if (!hasVersions(route)) return [];
+  const older = (/** @type {Entry | null} */ than) => than?.earlier && route.with({revision: than.earlier}).link("Earlier version");
+  const revision = route.text("revision") || (entry ? "" : await lastRevisionOf(route));
+  if (!revision) return [h("p", {}, older(entry))];
+
+  const close = entry && route.with({revision: ""}).link("Close");
   try {
-    const old = await store.get(entry.key, route.text("revision"));
+    const old = await store.get(route.get("key"), revision);
     if (!old) return [note("The key did not exist at that revision."), close];
-    return [h("h3", {}, `Changes since revision ${old.version}`), diff(pretty(old.value), pretty(entry.value)),
-      h("p", {class: "bar"}, button("Restore this value", () => openRestoreDialog(route, store, entry, old)), older(old), close)];
+    const shown = entry ? [h("h3", {}, `Changes since revision ${old.version}`), diffValues(old.value, entry.value)]
+      : [h("h3", {}, `Its value at revision ${old.version}`), h("pre", {id: "deleted-value", tabindex: 0}, pretty(old.value))];
+    return [...shown, h("p", {class: "bar"}, button("Restore this value", () => openRestoreDialog(route, store, entry, old)), older(old), close)];
   } catch (error) {
     return [note(/compacted/.test(messageOf(error)) ? "Earlier versions have been compacted." : messageOf(error)), close];
   }
@@ -131,17 +114,21 @@ async function history(route, store, entry) {
 /** @param {Route} route @param {Store} store */
 export function entryPane(route, store) {
   const key = route.get("key");
-  if (!key) return section("Value", note("Select a key to see its value."), route.form("Open", {key: "Any key, even a deleted one"}));
+  const openByName = route.form("Open", {key: "Any key, even a deleted one"});
+  if (!key && route.get("deleted") && hasVersions(route)) {
+    return loadSection("Deleted keys", async () => [openByName, ...await recentDeletions(route)]);
+  }
+  if (!key) return section("Value", note("Select a key to see its value."), openByName);
   return loadSection(label(key), async () => {
     const entry = await store.get(key);
-    const changes = await changesOf(route, entry?.version ?? "");
-    if (!entry) return [note("This key does not exist."), ...await history(route, store, {key, value: "", version: "", facts: []}), ...changes];
+    const past = [...await history(route, store, entry), ...await changesOf(route, entry?.version ?? "")];
+    if (!entry) return [note("This key does not exist."), ...past];
     return [
-      actions(route, store, entry),
+      h("div", {class: "bar"}, button("Edit", () => openEditDialog(route, store, entry)),
+        button("Delete", () => openDeleteDialog(route, store, entry))),
       entry.value ? h("pre", {id: "value", tabindex: 0}, pretty(entry.value)) : note("The value is empty."),
       facts([["size", size(entry.value.length) + (toText(entry.value) === null ? ", binary" : "")], ...entry.facts]),
-      ...await history(route, store, entry),
-      ...changes,
+      ...past,
     ];
   });
 }

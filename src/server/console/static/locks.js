@@ -1,14 +1,15 @@
 // The view of locks, their incidents, sessions and open transactions in one space.
-import {ApiError, consul, gateway, nameOf, znodes} from "./api.js";
+import {consul, gateway, isFailure, mayHaveHappened, nameOf, znodes} from "./api.js";
 import {fromText, label} from "./bytes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {button, h, loadSection, note, styled, table} from "./dom.js";
 import {count, duration, hexId, time} from "./format.js";
+import {keyLocks} from "./key_locks.js";
 import {isPartitioned, partitionedCells, workersView} from "./partitions.js";
 
 /** @typedef {import("./route.js").Route} Route */
 
-const LOCKS_SHOWN = 50, TICKETS_SHOWN = 10, INCIDENTS_SHOWN = 20, ROWS_SHOWN = 50;
+const LOCKS_SHOWN = 50, TICKETS_SHOWN = 10, TICKETS_MAX = 1000, INCIDENTS_SHOWN = 20, ROWS_SHOWN = 50;
 const LEDGER_KEY = "quorate/dtx/service";
 
 /** @param {string | undefined} base64 */
@@ -18,27 +19,54 @@ const guardLabel = base64 => label(atob(base64).replace("\0quorate/znode", "znod
 /** @param {number} total @param {number} shown */
 const moreNote = (total, shown) => total > shown && note(`These are the first ${shown} of ${count(total)}.`);
 
-/** Breaks only the ticket that the user has seen, even if the lock has a new holder by now. @param {string} space @param {any} ticket */
+/** Returns false if the ticket may still hold its lock. @param {string} space @param {any} ticket */
+async function hasLostLock(space, {name, ticket}) {
+  const {locks: [lock = {}] = []} = await gateway(space, "locks/list", {name, tickets: TICKETS_MAX});
+  /** @type {{holders?: any[], holder_count?: number}} */
+  const {holders = [], holder_count = 0} = lock;
+  return holders.length >= holder_count && holders.every(holder => holder.ticket !== ticket);
+}
+
+/**
+ * Breaks only the ticket that the user has seen, even if the lock has a new holder by now. Returns a notice for the user.
+ * @param {string} space @param {any} ticket @param {Record<string, string>} values
+ */
+async function breakLock(space, ticket, {why, who}) {
+  try {
+    const {broken} = await gateway(space, "locks/break", {name: ticket.name, ticket: ticket.ticket, why, who: who || "console"});
+    return broken ? "" : "This holder has lost the lock already.";
+  } catch (error) {
+    if (!mayHaveHappened(error)) throw error;
+    if (await hasLostLock(space, ticket).catch(() => false)) return "A request was not confirmed, but this holder has lost the lock now.";
+    throw new Error("The request was not confirmed, so the outcome is unknown. It is safe to try again.", {cause: error});
+  }
+}
+
+/** @param {string} space @param {any} ticket */
 function openBreakDialog(space, ticket) {
+  const reason = input("why", {required: true, maxlength: 256});
   const content = [
     note(`${ticket.owner || "The holder"} loses the lock, and may not notice. Only guarded data is safe from its later writes.`),
-    field("Reason", input("why", {required: true, maxlength: 256})),
+    field("Reason", reason),
     field("Your name", input("who", {maxlength: 256})),
   ];
-  openDialog(`Break the lock ${ticket.name}?`, content, "Break the lock", async ({why, who}) => {
-    const {broken} = await gateway(space, "locks/break", {name: ticket.name, ticket: ticket.ticket, why, who: who || "console"});
-    if (!broken) throw new Error("This holder has already lost the lock. Nothing was changed.");
-  });
+  openDialog(`Break the lock ${ticket.name}?`, content, "Break the lock", values => breakLock(space, ticket, values), () => reason.value !== "");
 }
 
 /** @param {string} space @param {any} ticket */
 const breakButton = (space, ticket) => button("Break", () => openBreakDialog(space, ticket));
 
+/** A key that a Consul session holds has no ticket and no age, and its session may have no TTL. @param {any} ticket */
+function sessionCells(ticket) {
+  if (ticket.ticket) return [hexId(ticket.session), duration(ticket.age_ms, 1000), duration(ticket.ttl_left_ms, 1000)];
+  return ["", styled("soft", "not known"), ticket.ttl_ms ? duration(ticket.ttl_left_ms, 1000) : "no TTL"];
+}
+
 /** @param {Route} route @param {any} lock */
 function lockRows(route, lock) {
   const row = (/** @type {any} */ ticket, /** @type {string} */ state) => [
-    state, ticket.places ? `one of ${ticket.places}` : (ticket.mode ?? "exclusive").toLowerCase(), ticket.owner, ticket.token,
-    hexId(ticket.session), duration(ticket.age_ms, 1000), duration(ticket.ttl_left_ms, 1000),
+    state, ticket.places ? `one of ${ticket.places}` : (ticket.mode ?? "exclusive").toLowerCase(),
+    ticket.owner && styled("wide", ticket.owner), ticket.token, ...sessionCells(ticket),
     ticket.token && breakButton(route.space, {...ticket, name: lock.name}),
   ];
   const rest = (/** @type {number} */ total, /** @type {string} */ verb) =>
@@ -49,7 +77,8 @@ function lockRows(route, lock) {
     ...holders.map(ticket => row(ticket, "holds")), ...rest(lock.holder_count, "hold"),
     ...waiters.map((ticket, at) => row(ticket, `waits, no. ${at + 1}`)), ...rest(lock.waiter_count, "wait")];
   return (rows.length ? rows : [["free"]]).map((cells, at) =>
-    [!at && styled("mono", lock.name), !at && styled("mono", guards.map(guardLabel).join("\n")), ...cells]);
+    [!at && styled("mono", lock.name),
+      !at && guards.length > 0 && styled("mono", guards.map(guardLabel).join("\n")), ...cells]);
 }
 
 /** @param {Route} route @param {any} list */
@@ -102,12 +131,12 @@ async function consulSessions(space) {
   /** @type {any[]} */
   const sessions = await consul(space, "session/list");
   const rows = sessions.slice(0, ROWS_SHOWN).map(one => [styled("mono", one.ID), one.Name, one.Node, one.TTL, one.Behavior]);
-  return [table("Consul sessions", ["id", "name", "node", "TTL", "behavior"], rows), moreNote(sessions.length, ROWS_SHOWN)];
+  return [table("Consul sessions", ["id", "name", "node", "TTL", "behavior"], rows, "None is visible."), moreNote(sessions.length, ROWS_SHOWN)];
 }
 
 /** @param {unknown} error */
 function noteIfNotServed(error) {
-  if (error instanceof ApiError && error.notServed) return [note("This space has no port for the protocol.")];
+  if (isFailure(error, "not-served")) return [note("This space has no port for the protocol.")];
   throw error;
 }
 
@@ -144,6 +173,7 @@ export function locksView(route) {
     {prefix: route.text("search"), after: route.text("after"), limit: LOCKS_SHOWN, tickets: TICKETS_SHOWN, incidents: true});
   return Promise.all([
     loadSection("Locks", async () => locks(route, await list)),
+    loadSection("Locks and elections made of etcd keys", () => keyLocks(route)),
     loadSection("Wait cycles", async () => waitCycles(await list)),
     loadSection("Broken locks and forced writes", async () => incidents(await list)),
     loadSection("Open transactions across spaces", () => crossSpaceTransactions(space)),

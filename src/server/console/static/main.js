@@ -1,9 +1,10 @@
 // Shows the view that the URL names, and keeps it up to date. A view is a function that fetches its data and returns
 // its whole content, which is then patched into the page.
-import {gateway, inspectPort, port} from "./api.js";
+import {gateway, hasAnyCredentials, inspectPort, lacksLeader, port} from "./api.js";
 import {fromText} from "./bytes.js";
 import {clientsView} from "./clients.js";
 import {dataView} from "./data.js";
+import {showNotice} from "./dialog.js";
 import {byId, h, messageOf, note, patch, section} from "./dom.js";
 import {locksView} from "./locks.js";
 import {loginLabel, openLogin} from "./login.js";
@@ -24,10 +25,15 @@ const VIEWS = new Map([
 ]);
 // A view that is slow to load waits this many times as long before it loads again, which bounds the server's load.
 const IDLE_FACTOR = 4;
+const LEADER_CHECK_MS = 1000;
 
 const spaceInput = /** @type {HTMLInputElement} */ (byId("space"));
 let paused = false, lastRefresh = 0, timer = 0, shownView = "";
 let shownRoute = new Route("", {});
+/** @type {number | null} When the view began to load. It is null once the view has loaded. */
+let loadingSince = null;
+/** @type {string | null} The space that had no leader at the last check. */
+let leaderless = null;
 
 /** @param {Route} route */
 function updateHeader(route) {
@@ -38,6 +44,7 @@ function updateHeader(route) {
   if (document.activeElement !== spaceInput) spaceInput.value = route.space;
   patch(byId("login"), [new Text(loginLabel(route.space))]);
   byId("login").hidden = port.problem !== "";
+  byId("logout").hidden = !hasAnyCredentials();
 }
 
 /** @param {Route} route */
@@ -66,21 +73,41 @@ async function refresh() {
   clearTimeout(timer);
   updateHeader(route);
   // The buttons of one space must not remain on the screen under the name of another.
-  if (shownView !== route.to(route.view).url) byId("view").replaceChildren(note("Loading…"));
+  if (shownView !== route.to(route.view).url) {
+    byId("view").replaceChildren(note("Loading…"));
+    showNotice("");
+  }
   shownView = route.to(route.view).url;
+  loadingSince = start;
   const content = await render(route);
   if (number !== lastRefresh) return;
+  loadingSince = null;
   patch(byId("view"), content);
-  patch(byId("outage"), outageNotice());
+  patch(byId("outage"), outageNotice(leaderless));
+  updateHeader(route);  // The view's requests may have found that the login has expired.
   reveal(route);
   loadMembers(route.space);
   byId("view").ariaBusy = "false";
-  const waitMs = Math.max(VIEWS.get(route.view)?.intervalMs ?? 60_000, IDLE_FACTOR * (performance.now() - start));
+  // A request that has timed out has caused no load, and the page should notice soon that the member is back.
+  const idleMs = port.isDown ? 0 : IDLE_FACTOR * (performance.now() - start);
+  const waitMs = Math.max(VIEWS.get(route.view)?.intervalMs ?? 60_000, idleMs);
   timer = setTimeout(refreshIfWatched, waitMs);
 }
 
 function refreshIfWatched() {
   if (!paused && !document.hidden) refresh();
+}
+
+/** Without a leader, a request fails only after seconds. So if a view is slow, this finds out why, and tells the user at once. */
+async function checkLeader() {
+  const isSlow = loadingSince !== null && performance.now() - loadingSince > LEADER_CHECK_MS;
+  if (!port.problem && !document.hidden && (isSlow || leaderless !== null)) {
+    const route = Route.current(), space = route.view === "spaces" ? "default" : route.space, hadNoLeader = leaderless !== null;
+    leaderless = await lacksLeader(space) ? space : null;
+    patch(byId("outage"), outageNotice(leaderless));
+    if (hadNoLeader && leaderless === null) refreshIfWatched();
+  }
+  setTimeout(checkLeader, LEADER_CHECK_MS);
 }
 
 // Only root of `default` may list the spaces. Anyone else types the name.
@@ -100,6 +127,9 @@ function selectSpace(event) {
 spaceInput.onfocus = suggestSpaces;
 spaceInput.onchange = byId("space-form").onsubmit = selectSpace;
 byId("login").onclick = () => openLogin(Route.current().space);
+// A reload forgets the credentials of all spaces, and everything that was read with them.
+byId("logout").onclick = () => location.reload();
+addEventListener("login-wanted", event => openLogin(/** @type {CustomEvent} */ (event).detail));
 byId("pause").onclick = () => {
   paused = !paused;
   byId("pause").textContent = paused ? "Resume updates" : "Pause updates";
@@ -113,3 +143,4 @@ addEventListener("hashchange", () => {
 addEventListener("changed", refresh);
 document.addEventListener("visibilitychange", refreshIfWatched);
 refresh();
+checkLeader();

@@ -1,5 +1,5 @@
-// Remembers the consoles of the other members, so that the page can offer them when its own member is down.
-import {gateway, port} from "./api.js";
+// Remembers the consoles of the other members, so that the page can offer them when its own member cannot serve.
+import {gateway, nameOf, port} from "./api.js";
 import {h} from "./dom.js";
 
 const RELOAD_MS = 30_000;
@@ -28,9 +28,19 @@ export async function loadMembers(space) {
   rememberMembers(members.map(({ID, name, clientURLs = []}) => ({id: ID, name, urls: clientURLs})), header?.member_id);
 }
 
-/** Returns a notice with links to the current view on the other members, if this member is down. */
-export function outageNotice() {
-  if (!port.isDown || others.length === 0) return [];
-  return [h("section", {class: "bar"}, h("b", {class: "bad"}, "This member does not answer. Continue on"),
-    ...others.map(({name, url}) => h("a", {href: `${url}/console/${location.hash}`}, name)))];
+/** Returns links to the current view on the other members. */
+export const otherConsoles = () => others.map(({name, url}) => h("a", {href: `${url}/console/${location.hash}`}, name));
+
+/** Returns advice if this member is down or knows no leader. @param {string | null} leaderless The space that has no leader. */
+export function outageNotice(leaderless) {
+  if (port.isDown) {
+    const advice = others.length > 0 ? "Continue on" : "Open the console of another member.";
+    return [h("section", {class: "bar"}, h("b", {class: "bad"}, `This member does not answer. ${advice}`), ...otherConsoles())];
+  }
+  if (leaderless === null) return [];
+  return [h("section", {},
+    h("b", {class: "bad"}, `This member knows no leader of the space ${nameOf(leaderless)}.`),
+    h("p", {}, "Until a majority of the space's members can reach each other, nobody can log in, read or write here, and the page may be " +
+      "out of date. Start the members that are down. To find them, run this on a node: ", h("code", {}, "quorate doctor --data-dir DIR")),
+    others.length > 0 && h("p", {class: "bar"}, "If only this member is cut off, continue on", ...otherConsoles()))];
 }

@@ -1,8 +1,8 @@
 // The overview: the cluster's health and members, and the traffic of all spaces or of one.
-import {ApiError, consoleRoute, fetchJson, gateway, nameOf, port} from "./api.js";
+import {consoleRoute, fetchJson, gateway, isFailure, nameOf, port} from "./api.js";
 import {h, loadSection, messageOf, note, section, styled, table} from "./dom.js";
 import {count, duration, hexId, size, time} from "./format.js";
-import {rememberMembers} from "./members.js";
+import {otherConsoles, rememberMembers} from "./members.js";
 import {plot} from "./plot.js";
 
 /** @type {{content: Node[], time: Date} | undefined} What the member last reported, apart from the verdict. */
@@ -57,14 +57,18 @@ function members(reports, findings) {
   return section("Members", table("Members", columns, rows));
 }
 
-/** @param {Record<string, number[]>} seconds */
-function plots(seconds) {
+/** A member counts only the requests of its own clients. @param {Record<string, number[]>} seconds @param {string} member */
+function plots(seconds, member) {
   const ms = (/** @type {number[]} */ microseconds) => microseconds.map(us => us ? us / 1000 : null);
-  return h("div", {class: "columns"},
-    plot("Requests per second", {writes: seconds.writes, reads: seconds.reads}),
-    plot("Watches", {watches: seconds.watches}),
-    plot("Write latency, ms", {p50: ms(seconds.write_p50_us), p99: ms(seconds.write_p99_us)}, 2),
-    plot("Read latency, ms", {p50: ms(seconds.read_p50_us), p99: ms(seconds.read_p99_us)}, 2));
+  const others = otherConsoles();
+  return h("div", {},
+    h("p", {id: "plot-scope", class: "bar soft"}, `The plots cover only the clients of ${member}. The view Clients covers all members.`,
+      others.length > 0 && " Plots of the others:", ...others),
+    h("div", {class: "columns"},
+      plot(`Requests per second on ${member}`, {writes: seconds.writes, reads: seconds.reads}),
+      plot(`Watches on ${member}`, {watches: seconds.watches}),
+      plot(`Write latency on ${member}, ms`, {p50: ms(seconds.write_p50_us), p99: ms(seconds.write_p99_us)}, 2),
+      plot(`Read latency on ${member}, ms`, {p50: ms(seconds.read_p50_us), p99: ms(seconds.read_p99_us)}, 2)));
 }
 
 /** @param {Record<string, string>} figures */
@@ -113,12 +117,12 @@ async function fetchStatus(space) {
 /** Shows what a user of one space may see. @param {string} space */
 async function spaceOverview(space) {
   const [summary, seconds] = await Promise.all([contents(space), consoleRoute(space, "traffic")]);
-  return [summary, plots(seconds)];
+  return [summary, plots(seconds, "this member")];
 }
 
 /** @param {unknown} error */
 function unreachable(error) {
-  const what = messageOf(error) + (lastGood ? `. The data below is from ${time(lastGood.time.getTime())}` : "");
+  const what = messageOf(error) + (lastGood ? ` The data below is from ${time(lastGood.time.getTime())}.` : "");
   const mend = [{text: "The other members may be healthy. Open another member's page, or run", command: "quorate doctor"}];
   const health = {verdict: "critical", summary: "this member does not answer", findings: [{severity: "critical", what, mend}]};
   return [verdict(health, ""), h("div", {class: "stale"}, ...(lastGood?.content ?? []).map(node => node.cloneNode(true)))];
@@ -126,18 +130,25 @@ function unreachable(error) {
 
 /** @param {import("./route.js").Route} route @returns {Promise<Node[]>} */
 export async function overview({space}) {
-  if (port.boundSpace) return spaceOverview(space);
+  if (port.boundSpace) {
+    document.title = "Overview · Quorate";
+    return spaceOverview(space);
+  }
   try {
     const {status, vitals} = await fetchStatus(space);
     rememberMembers(vitals[0].seats.map((/** @type {any} */ {id, name, client_url}) => ({id, name, urls: [client_url]})), vitals[0].id);
-    const content = [members(vitals, status.health.findings), plots(status.seconds), thisMember(status)];
+    const content = [members(vitals, status.health.findings), plots(status.seconds, status.name), thisMember(status)];
     if (space && !port.problem) content.splice(1, 0, await contents(space));
     if (status.transactions) content.push(databases(status.transactions));
     lastGood = {content: content.map(node => node.cloneNode(true)), time: new Date()};
     return [verdict(status.health, status.name), h("div", {}, ...content)];
   } catch (error) {
-    if (!(error instanceof ApiError)) return unreachable(error);
-    if (port.isAdmin) throw error;
-    return [note("Log in as root of the space default to see the cluster's health."), ...await spaceOverview(space)];
+    if (isFailure(error, "no-response")) return unreachable(error);
+    document.title = "Overview · Quorate";
+    // A tenant's space may have a leader while the space default has none.
+    const isRefused = isFailure(error, "needs-login", "denied");
+    if (port.isAdmin || (!isRefused && nameOf(space) === "default")) throw error;
+    const reason = isRefused ? "Log in as root of the space default to see the cluster's health." : messageOf(error);
+    return [note(reason), ...await spaceOverview(space)];
   }
 }

@@ -1,8 +1,9 @@
 // The three data models behind one interface. Keys and values are byte strings (bytes.js). Every write is a
 // compare-and-swap against the state that the user has seen.
-import {consul, consulText, gateway, znodes} from "./api.js";
+import {ApiError, consul, consulText, gateway, isFailure, znodes} from "./api.js";
 import {escapeUrl, fromText, toText} from "./bytes.js";
 import {hexId, time} from "./format.js";
+import {isRestricted, readableRanges} from "./permissions.js";
 
 /**
  * @typedef {object} Entry
@@ -19,6 +20,7 @@ import {hexId, time} from "./format.js";
  * @property {number} [count] The keys below the folder, or the znode's children.
  * @property {number} [bytes] The size of the value, or of all values in a folder of Consul's keys.
  * @property {string} [id] Identifies an etcd key's value among all spaces and revisions.
+ * @property {string} [lease] That of an etcd key, in a scan.
  *
  * @typedef {{items: Item[], next: string | null}} Page `next` is the position after which the next page starts.
  *
@@ -28,6 +30,7 @@ import {hexId, time} from "./format.js";
  * @property {(folder: string, after: string) => Promise<Page>} scan Lists the keys anywhere below `folder`.
  * @property {(items: Item[]) => Promise<void>} [measure] Adds the counts and sizes that the listing lacks.
  * @property {(folder: string) => Promise<string>} [stamp] Returns a text that differs after any change.
+ * @property {() => Promise<boolean>} [mayHideKeys] Returns true if the listings may leave out keys that the user cannot read.
  * @property {(key: string, revision?: string) => Promise<Entry | null>} get
  * @property {(key: string, value: string) => Promise<void>} create
  * @property {(entry: Entry, value: string) => Promise<void>} update
@@ -39,12 +42,10 @@ const MEASURED_AT_ONCE = 6, MEASURED_BYTES_MAX = 16 << 20;
 const LEDGER = "quorate/dtx/";
 // Appended to a folder, this is a position after nearly all of the folder's keys.
 const FOLDER_END = "\xff".repeat(8);
-export const CHANGED = "Someone else has changed or deleted this key since you opened it. Nothing was written.";
-const EXISTS = "This key exists already. Nothing was written.";
 
-/** @param {boolean} succeeded @param {string} message */
-function expect(succeeded, message) {
-  if (!succeeded) throw new Error(message);
+/** @param {boolean} succeeded @param {string} version The version that the write has expected, or 0 for a new key. */
+function checkSwap(succeeded, version) {
+  if (!succeeded) throw new ApiError(version === "0" ? "This key exists already." : "This key has changed since you opened it.", "conflict");
 }
 
 /**
@@ -76,7 +77,7 @@ async function listFlat(scan, prefix, after) {
 }
 
 /** Returns the first key after all keys with this prefix, as etcd expects it. @param {string} prefix */
-function prefixEnd(prefix) {
+export function prefixEnd(prefix) {
   const stem = prefix.replace(/\xff+$/, "");
   return stem ? stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1) : "\0";
 }
@@ -102,22 +103,39 @@ async function measureEtcdItems(space, items) {
       bytesRead += item.bytes ?? 0;
     }
   }
-  // A rate limit may refuse these requests. The names are useful without them.
+  // A rate limit may refuse these requests. The names are useful without them. A user who may read only a part of a
+  // folder gets no count for that folder.
   for (let at = 0; at < items.length; at += MEASURED_AT_ONCE) {
     const results = await Promise.allSettled(items.slice(at, at + MEASURED_AT_ONCE).map(measure));
-    if (results.some(result => result.status === "rejected")) break;
+    if (results.some(result => result.status === "rejected" && !isFailure(result.reason, "denied"))) break;
   }
   knownSizes = new Map(items.map(item => [item.id, item.bytes]));
+}
+
+/**
+ * Reads the first names from `start` on. etcd refuses a range unless the user may read all of it, so this reads only the
+ * parts that the user's roles cover. The reads are serializable, so that they do not wait for a key that an open
+ * transaction has locked. A listing is current nonetheless, because `stamp` makes a linearizable read before it.
+ * @param {string} space @param {string} start @param {string} end @param {number} limit
+ */
+async function readNames(space, start, end, limit) {
+  const parts = await readableRanges(space, start, end);
+  /** @type {(Item & {key: string})[]} */
+  const items = [];
+  for (const [from, to] of parts) {
+    const range = {key: btoa(from), range_end: btoa(to), limit: limit - items.length, keys_only: true, serializable: true};
+    const {header, kvs = [], more} = await gateway(space, "kv/range", range);
+    for (const kv of kvs) items.push({key: atob(kv.key), id: `${header.cluster_id} ${kv.mod_revision} ${kv.key}`, lease: kv.lease});
+    if (more || (items.length === limit && from !== parts.at(-1)?.[0])) return {items, more: true};
+  }
+  return {items, more: false};
 }
 
 /** @param {string} space @param {boolean} showLedger @returns {Store} */
 export function etcdStore(space, showLedger) {
   /** @param {string} prefix @param {string} after */
   async function scan(prefix, after, limit = SCAN_KEYS) {
-    const range = {key: btoa(after ? after + "\0" : prefix || "\0"), range_end: btoa(prefixEnd(prefix))};
-    const {header, kvs = [], more} = await gateway(space, "kv/range", {...range, limit, keys_only: true});
-    /** @type {{key: string, id: string}[]} */
-    const items = kvs.map((/** @type {any} */ kv) => ({key: atob(kv.key), id: `${header.cluster_id} ${kv.mod_revision} ${kv.key}`}));
+    const {items, more} = await readNames(space, after ? after + "\0" : prefix || "\0", prefixEnd(prefix), limit);
     const hidden = (/** @type {string} */ key) => !showLedger && key.startsWith(LEDGER), last = items.at(-1)?.key ?? "";
     const next = hidden(last) && last < LEDGER + FOLDER_END ? LEDGER + FOLDER_END : last;
     return {items: items.filter(({key}) => !hidden(key)), next: more ? next : null};
@@ -125,13 +143,16 @@ export function etcdStore(space, showLedger) {
   /** A mod revision of 0 means that the key does not exist. @param {string} key @param {string} revision @param {object} op */
   async function writeIf(key, revision, op) {
     const compare = [{key: btoa(key), target: "MOD", result: "EQUAL", mod_revision: revision}];
-    expect((await gateway(space, "kv/txn", {compare, success: [op]})).succeeded, revision === "0" ? EXISTS : CHANGED);
+    checkSwap((await gateway(space, "kv/txn", {compare, success: [op]})).succeeded, revision);
   }
   return {
     root: "", scan, list: (folder, after) => listFlat(scan, folder, after), measure: items => measureEtcdItems(space, items),
+    mayHideKeys: () => isRestricted(space),
     async stamp(folder) {
-      const {header} = await gateway(space, "kv/range", {key: btoa(folder || "\0"), count_only: true});
-      return `${header.cluster_id} ${header.revision}`;
+      const ranges = await readableRanges(space, folder || "\0", prefixEnd(folder));
+      if (ranges.length === 0) return "";
+      const {header} = await gateway(space, "kv/range", {key: btoa(ranges[0][0]), count_only: true});
+      return JSON.stringify([header.cluster_id, header.revision, ranges]);
     },
     async get(key, revision) {
       const kv = (await gateway(space, "kv/range", {key: btoa(key), revision})).kvs?.[0];
@@ -168,10 +189,10 @@ export function consulStore(space) {
   /** @param {string} method @param {{key: string, version: string, flags?: string}} entry */
   async function writeIf(method, {key, version, flags = "0"}, value = "") {
     const written = await consulText(space, `kv/${escapeUrl(key)}?cas=${version}&flags=${flags}`, method, value);
-    expect(written?.trim() === "true", version === "0" ? EXISTS : CHANGED);
+    checkSwap(written?.trim() === "true", version);
   }
   return {
-    root: "", list, scan: (folder, after) => list(folder, after, true),
+    root: "", list, scan: (folder, after) => list(folder, after, true), mayHideKeys: async () => true,
     async get(key) {
       const json = await consulText(space, `kv/${escapeUrl(key)}`);
       if (json === null) return null;
