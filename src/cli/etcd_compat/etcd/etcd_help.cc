@@ -1,5 +1,7 @@
 #include "cli/etcd_compat/etcd/etcd_help.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <string_view>
@@ -9,6 +11,7 @@
 #include "base/etcd_version.h"
 #include "base/version.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
+#include "cli/etcd_compat/etcd/etcd_settings.h"
 #include "node/config/config.h"
 
 namespace quorate::cli {
@@ -79,10 +82,8 @@ std::string EtcdFlagsPage() {
       "\"The same\" means that the flag works as in etcd, and that `quorate serve` has an equivalent flag. A flag that "
       "has no effect is accepted, and a warning is logged if its value is not etcd's default. A refused flag makes the "
       "server exit with status 1, and the error says what to do instead. Use environment variables for the settings "
-      "that only Quorate has: `QUORATE_PROTOCOL`, `QUORATE_MEMORY`, `QUORATE_LISTEN_ADMIN`, "
-      "`QUORATE_INSECURE_ADMIN_GATEWAY`, `QUORATE_LOG_KEEP`, `QUORATE_LOG_RETENTION`, `QUORATE_SNAPSHOT_RATE`, "
-      "`QUORATE_REQUIRE_AUTH`, `QUORATE_ETCD_VERSION`, `QUORATE_DRAIN_TIMEOUT`, `QUORATE_DISK_STALL_TIMEOUT` "
-      "([configure](configure.md)).\n";
+      "that only Quorate has: `" +
+      absl::StrJoin(QuorateOnlyVariables(), "`, `") + "` ([configure](configure.md)).\n";
   for (const EtcdOptionGroup& group : EtcdOptionGroups()) {
     page += "\n## " + std::string(group.title) + "\n\n| Flags | In Quorate |\n|---|---|\n";
     std::vector<std::pair<std::string, std::string>> rows;  // An effect, and all flags that have it.

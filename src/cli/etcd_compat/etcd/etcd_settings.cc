@@ -189,4 +189,11 @@ Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const st
   return settings;
 }
 
+std::vector<std::string> QuorateOnlyVariables() {
+  std::vector<std::string> variables;
+  variables.reserve(kQuorateOnlyFlags.size());
+  for (const std::string_view name : kQuorateOnlyFlags) variables.push_back(EtcdEnvVariableName(name, "QUORATE_"));
+  return variables;
+}
+
 }  // namespace quorate::cli

@@ -43,6 +43,9 @@ Result<EtcdArguments> ReadEtcdArguments(const std::vector<std::string>& args);
 // or the refusal of bitnami.h.
 Result<EtcdSettings> GatherEtcdSettings(const EtcdArguments& arguments, const std::vector<std::string>& environment);
 
+// Returns the names of the QUORATE_ variables that GatherEtcdSettings reads.
+std::vector<std::string> QuorateOnlyVariables();
+
 // Reads etcd's YAML configuration file. Its keys are flag names, except that the TLS flags are nested under
 // client-transport-security and peer-transport-security. Errors are INVALID_ARGUMENT and name the file.
 Result<EtcdSettings> ReadEtcdConfigFile(const std::string& path);
