@@ -320,6 +320,34 @@ def after_a_lost_response_the_console_says_what_is_stored():
             assert notice in page.text("#notice") and model.read() == goal, (model.name, opener, fault)
 
 
+def closing_a_dialog_does_not_deny_an_unconfirmed_request():
+    for model in models("abandoned"):
+        for opener in ("Edit", "Delete"):
+            action, _ = model.open_dialog(opener)
+            page.disturb_next_write("lose request")
+            page.activate(action)
+            page.shows("may still take effect", "dialog [role=alert]")
+            page.activate("Cancel")
+            if opener == "Edit":
+                page.shows("may still take effect. Do you want to discard", "dialog [role=alert]")
+                page.activate("Discard")
+            page.wait_for_dialogs(0)
+            page.shows("may still take effect", "#notice")
+
+
+def a_proxys_error_page_counts_as_a_member_that_does_not_answer():
+    page.open("#/data?space=shop")
+    page.run("window.realFetch ??= fetch; window.fetch = async () => new Response('<html>Bad Gateway</html>', {status: 502}); true")
+    try:
+        page.refresh()
+        page.shows("This member does not answer", "#outage")
+        assert "Bad Gateway" not in page.text("body")
+    finally:
+        page.run("window.fetch = realFetch; true")
+    page.refresh()
+    wait_for("the notice to go", lambda: not page.text("#outage"))
+
+
 def a_colliding_write_shows_the_other_value_and_replaces_it_only_on_request():
     for model in models("collided"):
         for opener, theirs in (("Create", [MARKUP]), ("Edit", [MARKUP, "again"]), ("Edit", [None]), ("Delete", [MARKUP])):
@@ -358,9 +386,14 @@ def a_deleted_key_is_found_and_restored_without_its_name():
     cluster.put("shop", key, "first")
     cluster.put("shop", key, "last")
     cluster.call("kv/deleterange", {"key": b64(key)}, "shop")
+    lock_keys = [f"trash/cron/{lease:016x}" for lease in range(55)]
+    puts = [{"request_put": {"key": b64(one)}} for one in lock_keys]
+    cluster.call("kv/txn", {"success": puts}, "shop")
+    for one in lock_keys:
+        cluster.call("kv/deleterange", {"key": b64(one)}, "shop")
     page.open("#/data?space=shop&folder=trash/")
     page.activate("Restore a deleted key")
-    page.lists("Deleted keys", [key])
+    page.lists("Deleted keys", [key, *reversed(lock_keys[-10:])])
     page.check_view("deleted-keys")
     page.activate(key)
     page.shows("last", "#deleted-value")
@@ -750,6 +783,7 @@ if __name__ == "__main__":
          consul_edits_never_overwrite_and_keep_the_flags, znode_edits_never_overwrite,
          changing_the_encoding_changes_neither_the_value_nor_the_diff, a_diff_shows_its_change_without_scrolling,
          a_dialog_stays_open_while_its_request_is_pending, after_a_lost_response_the_console_says_what_is_stored,
+         closing_a_dialog_does_not_deny_an_unconfirmed_request, a_proxys_error_page_counts_as_a_member_that_does_not_answer,
          a_colliding_write_shows_the_other_value_and_replaces_it_only_on_request, a_dialog_asks_before_it_discards_text,
          a_deleted_key_is_found_and_restored_without_its_name, an_edit_does_not_overwrite_a_recreated_space,
          json_is_indented_and_earlier_versions_are_compared,

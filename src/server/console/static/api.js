@@ -8,13 +8,14 @@
  * @property {string} [digest]
  * @property {boolean} [expired] True if a token has been removed since the last login.
  *
- * @typedef {"needs-login" | "denied" | "not-served" | "conflict" | "unavailable" | "no-response" | "other"} Failure
+ * @typedef {"needs-login" | "denied" | "not-served" | "conflict" | "unavailable" | "no-response" | "unconfirmed" | "other"} Failure
  */
 
 const TIMEOUT_MS = 15_000;
 /** @type {Record<number, Failure>} The keys are gRPC's status codes. */
 const FAILURES = {7: "denied", 10: "conflict", 12: "not-served", 14: "unavailable", 16: "needs-login"};
 const STALE_TOKEN = /invalid auth token|revision of auth store is old/;
+const PROXY_STATUSES = [502, 504];
 const NO_LEADER = "etcdserver: no leader";
 export const UNKNOWN_CONSUL_TOKEN = "ACL not found";
 
@@ -75,6 +76,11 @@ export async function fetchJson(path, options = {}) {
     response = await fetch(path, {...options, signal: AbortSignal.timeout(TIMEOUT_MS)});
     body = await response.text();
   } catch {
+    // The check below reports this.
+  }
+
+  // A proxy answers for a member that is down with a page of its own.
+  if (!response || body === undefined || body.startsWith("<") || (PROXY_STATUSES.includes(response.status) && !body.startsWith("{"))) {
     port.isDown = true;
     throw new ApiError("The request to this member failed or timed out.", "no-response", true);
   }

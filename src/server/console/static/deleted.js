@@ -6,7 +6,7 @@ import {count, time} from "./format.js";
 
 /** @typedef {import("./route.js").Route} Route */
 
-const SHOWN_DELETIONS = 50, DAY_MS = 86_400_000, REUSE_MS = 10_000;
+const SHOWN_DELETIONS = 50, SHOWN_ROUTINE_DELETIONS = 10, DAY_MS = 86_400_000, REUSE_MS = 30_000;
 
 /** @type {{id: string, until: number, result: Promise<any>} | undefined} */
 let last;
@@ -30,6 +30,9 @@ export const lastRevisionOf = route => reuse(route, async () => {
   return versions.find(one => one.read_at)?.read_at ?? "";
 });
 
+/** Expired keys, and those that may be a lock's NAME/LEASE, must not crowd out the others. @param {{operation: string, key?: string}} change */
+const isRoutine = ({operation, key = ""}) => operation === "expire" || /\/[0-9a-f]{12,16}$/.test(key);
+
 /** @param {Route} route */
 async function loadDeletions(route) {
   const query = {key: btoa(route.get("folder")), prefix: true, kind: "key", since_ms: Date.now() - DAY_MS};
@@ -37,7 +40,8 @@ async function loadDeletions(route) {
   let deletions = [];
   for (let page = {more: true, last_index: "0", changes: [], missing_members: []}; page.more;) {
     page = await gateway(route.space, "journal/history", {...query, after_index: page.last_index, skip_members: page.missing_members});
-    deletions = [...deletions, ...(page.changes ?? []).filter(({operation}) => operation !== "put")].slice(-SHOWN_DELETIONS);
+    const all = [...deletions, ...(page.changes ?? []).filter(({operation}) => operation !== "put")];
+    deletions = [...all.filter(isRoutine).slice(-SHOWN_ROUTINE_DELETIONS), ...all.filter(one => !isRoutine(one)).slice(-SHOWN_DELETIONS)];
   }
   return deletions.reverse();
 }
@@ -48,7 +52,7 @@ const keyOf = text => fromText(text).replace(/\\x([0-9a-f]{2})/gi, (_, pair) => 
 /** Lists the latest deletions below the route's folder. @param {Route} route */
 export async function recentDeletions(route) {
   const deletions = await reuse(route, () => loadDeletions(route)).catch(error => {
-    throw isFailure(error, "denied") ? new Error("Only root of the space can list deleted keys.") : error;
+    throw isFailure(error, "denied") ? new Error(`Only root of the space can list deleted keys (${error.text}).`) : error;
   });
   const rows = deletions.map(deletion => {
     const key = keyOf(deletion.key ?? "");
@@ -56,7 +60,8 @@ export async function recentDeletions(route) {
     return [styled("mono", name), time(deletion.time_ms), deletion.caller ?? "-"];
   });
   return [
-    note(`These are the last ${SHOWN_DELETIONS} deletions below this folder that the journal has recorded in the past day. ` +
+    note(`These are the last ${SHOWN_DELETIONS} deletions below this folder that the journal has recorded in the past day, ` +
+      `and then the last ${SHOWN_ROUTINE_DELETIONS} keys that have expired or look like those of locks. ` +
       "Select a key to restore it. To restore a range, run quorate undo."),
     table("Deleted keys", ["key", "time", "caller"], rows, "None was recorded."),
   ];

@@ -2,6 +2,8 @@
 import {isFailure} from "./api.js";
 import {button, byId, h, messageOf} from "./dom.js";
 
+const UNCONFIRMED = "Your request was not confirmed, and may still take effect.";
+
 /** Creates a labelled control. @param {string} label @param {HTMLElement} control */
 export const field = (label, control) => h("label", {}, label, control);
 /** @param {string} name @param {import("./dom.js").Attributes} attributes */
@@ -28,6 +30,7 @@ export function openDialog(title, content, action, submit, hasUnsavedText = () =
   const dialog = /** @type {HTMLDialogElement} */ (h("dialog", {"aria-label": title}));
   const controls = /** @type {HTMLFieldSetElement} */ (h("fieldset"));
   const problem = h("p", {class: "bad", role: "alert"}), remedy = h("span"), pending = h("p", {class: "warning", role: "status"});
+  let isUnconfirmed = false;
 
   /** @param {Event} event */
   function warnBeforeUnload(event) {
@@ -48,10 +51,16 @@ export function openDialog(title, content, action, submit, hasUnsavedText = () =
     if (text) remedy.scrollIntoView({block: "nearest"});
   }
 
+  function abandon() {
+    close();
+    if (isUnconfirmed) showNotice(UNCONFIRMED);
+  }
+
   function cancel() {
     if (controls.disabled) return;
-    if (hasUnsavedText()) showProblem("Your text is not saved. Do you want to discard it?", button("Discard", close));
-    else close();
+    const state = isUnconfirmed ? UNCONFIRMED : "Your text is not saved.";
+    if (hasUnsavedText()) showProblem(`${state} Do you want to discard your text?`, button("Discard", abandon));
+    else abandon();
   }
 
   /** Offers a login in a second dialog, so that this one keeps its text. @param {unknown} error */
@@ -82,6 +91,7 @@ export function openDialog(title, content, action, submit, hasUnsavedText = () =
       showNotice(notice ?? "");
       dispatchEvent(new Event("changed"));
     } catch (error) {
+      isUnconfirmed ||= isFailure(error, "unconfirmed");
       controls.disabled = false;
       pending.textContent = "";
       focused?.focus();

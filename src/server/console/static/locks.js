@@ -1,5 +1,5 @@
 // The view of locks, their incidents, sessions and open transactions in one space.
-import {consul, gateway, isFailure, mayHaveHappened, nameOf, znodes} from "./api.js";
+import {ApiError, consul, gateway, isFailure, mayHaveHappened, nameOf, znodes} from "./api.js";
 import {fromText, label} from "./bytes.js";
 import {field, input, openDialog} from "./dialog.js";
 import {button, h, loadSection, note, styled, table} from "./dom.js";
@@ -38,7 +38,7 @@ async function breakLock(space, ticket, {why, who}) {
   } catch (error) {
     if (!mayHaveHappened(error)) throw error;
     if (await hasLostLock(space, ticket).catch(() => false)) return "A request was not confirmed, but this holder has lost the lock now.";
-    throw new Error("The request was not confirmed, so the outcome is unknown. It is safe to try again.", {cause: error});
+    throw new ApiError("The request was not confirmed, so the outcome is unknown. It is safe to try again.", "unconfirmed");
   }
 }
 

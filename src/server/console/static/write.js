@@ -6,7 +6,7 @@
 //  - The entry is as the user wants it. The write is done, no matter whose request did it.
 //  - The entry is as the user has seen it. A lost request may still arrive, but only one attempt can succeed.
 //  - The entry is in a third state. Write shows that state, and overwrites it only if the user ticks a box.
-import {isFailure, mayHaveHappened} from "./api.js";
+import {ApiError, isFailure, mayHaveHappened} from "./api.js";
 import {input} from "./dialog.js";
 import {h, note} from "./dom.js";
 import {pretty} from "./format.js";
@@ -54,7 +54,7 @@ export class Write {
     const expected = this.#conflict?.consent.checked ? this.#conflict.stored : this.#seen;
     if (expected) {
       const stored = await this.#store.get(key).catch(error => {
-        throw mayHaveHappened(error) && this.#hasUnconfirmedAttempt ? new Error(UNKNOWN_OUTCOME) : error;
+        throw mayHaveHappened(error) && this.#hasUnconfirmedAttempt ? new ApiError(UNKNOWN_OUTCOME, "unconfirmed") : error;
       });
       if (!isSame(stored, expected)) return this.#resolve(key, value, stored);
     }
@@ -73,10 +73,10 @@ export class Write {
   async #recover(key, value, expected, error) {
     this.#hasUnconfirmedAttempt ||= error.mayHaveHappened;
     const stored = await this.#store.get(key).catch(() => {
-      throw error.mayHaveHappened ? new Error(`${error.message} ${UNKNOWN_OUTCOME}`) : error;
+      throw error.mayHaveHappened ? new ApiError(`${error.message} ${UNKNOWN_OUTCOME}`, "unconfirmed") : error;
     });
     if (!isSame(stored, expected)) return this.#resolve(key, value, stored);
-    throw error.mayHaveHappened ? new Error(`${error.message} ${NOT_YET}`) : error;
+    throw error.mayHaveHappened ? new ApiError(`${error.message} ${NOT_YET}`, "unconfirmed") : error;
   }
 
   /** Handles an entry that is not as expected. @param {string} key @param {string | null} value @param {Entry | null} stored */
