@@ -53,13 +53,13 @@ std::string SuggestOption(const CLI::App& app, const std::string& word) {
   return SuggestClosest(typed, known);
 }
 
-std::string SuggestCommand(const CLI::App& app, const std::string& word) {
-  const bool is_top = app.get_parent() == nullptr;
-  const bool handles_keys = is_top || app.get_name() == "kv";
+// Returns the empty string if there is no hint.
+std::string HintFor(const CLI::App& app, const std::string& word) {
+  const bool handles_keys = app.get_parent() == nullptr || app.get_name() == "kv";
   for (const CommandHint& hint : kCommandHints) {
     if (handles_keys && hint.words.contains(" " + word + " ")) return std::string(hint.text);
   }
-  return SuggestClosest(word, CommandNames(app));
+  return {};
 }
 
 }  // namespace
@@ -80,16 +80,19 @@ std::string ExplainUsageError(const CLI::App* app, const CLI::Error& error) {
     command += " " + app->get_name();
   }
 
-  // The first unknown word is the cause. The parser would list the words after it too, or report a missing argument.
+  // The first unknown word is the cause, unless flags precede a word with a hint. The parser would list all of them.
   std::string problem = error.what();
   std::string suggestion;
   if (const std::vector<std::string> unknown = app->remaining(true); !unknown.empty()) {
-    const std::string& word = unknown.front();
+    const auto hinted = std::ranges::find_if(unknown, [app](const auto& one) { return !HintFor(*app, one).empty(); });
+    const bool begins_with_flag = unknown.front().starts_with("-");
+    const std::string& word = begins_with_flag && hinted != unknown.end() ? *hinted : unknown.front();
     if (word.starts_with("-")) {
       suggestion = SuggestOption(*app, word);
     } else if (!CommandNames(*app).empty()) {
       problem = "there is no command " + QuoteForShell(word);
-      suggestion = SuggestCommand(*app, word);
+      suggestion = HintFor(*app, word);
+      if (suggestion.empty()) suggestion = SuggestClosest(word, CommandNames(*app));
     }
   }
 

@@ -436,6 +436,7 @@ def a_refused_word_is_told_with_its_command(target):
         (["member", "remvoe", "n4"], "did you mean remove?"),
         (["ls", "/app"], "get --prefix --keys-only PREFIX"),
         (["ls", "-R", "/app"], "znode ls PATH"),
+        (["--endpoints", "a:1", "ls", "/"], "quorate: there is no command ls\n"),
         (["kv", "ls", "/app"], "get --prefix --keys-only PREFIX"),
         (["set", "k", "v"], "put KEY VALUE"),
         (["cat", "k"], "get KEY"),

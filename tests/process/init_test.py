@@ -460,13 +460,21 @@ def wait_and_status_cover_a_node_that_has_just_joined():
         (first,) = cluster.nodes
         second = cluster.add_machine()
         second.join(cluster.token)
-        assert "has never started" in first.run("wait", "--timeout", "0", check=False).stderr
+        wait_for("the verdict", lambda: "has never started" in first.run("wait", "--timeout", "0", check=False).stderr)
 
         second.start()
         first.run("wait")
         assert [member["learner"] for member in first.members()] == [False, False]
+        first.run("space", "create", "eu", "--copies", "1")
+        first.run("wait", "--space", "eu", "--timeout", PATIENCE_SECONDS)
         rows = [json.loads(line) for line in first.run("status", "--cluster", "--json").stdout.splitlines()]
         assert {row["name"] for row in rows} == {first.name, second.name}
+
+        third = cluster.join_node()
+        quorate("wait", "--data-dir", first.data_dir, "--timeout", PATIENCE_SECONDS)
+        third.kill()
+        verdict = f"wait: {third.name} does not report"
+        wait_for("the verdict", lambda: verdict in quorate("wait", "--data-dir", first.data_dir, "--timeout", "0", check=False).stderr)
 
 
 def a_restore_with_a_new_ca_keeps_the_data_and_no_profile():

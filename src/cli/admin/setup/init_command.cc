@@ -112,21 +112,17 @@ Status OpenPortsForRestoredData(client::EtcdClient& client, NodePlan* plan) {
   return Status::Ok();
 }
 
-Status PrepareState(const InitArguments& arguments, NodePlan* plan, const NodeSetup& setup) {
+// Returns the report on the restored credentials, which is empty without a backup.
+Result<std::string> PrepareState(const InitArguments& arguments, NodePlan* plan, const NodeSetup& setup) {
   ASSIGN_OR_RETURN(const std::unique_ptr<LocalNode> node, setup.RunStagedNode(*plan));
   RETURN_IF_ERROR(AddRootAndEnableAuth(node->client()));
-  if (arguments.backup.empty()) return Status::Ok();
+  if (arguments.backup.empty()) return std::string();
 
   RETURN_IF_ERROR(OpenPortsForRestoredData(node->client(), plan));
   ASSIGN_OR_RETURN(const v1::CredentialList valid, RevokeUnwanted(node->client(), !arguments.makes_new_ca));
-  if (valid.credentials().empty()) {
-    PrintLine("The backup is restored. No client has a valid profile.");
-  } else {
-    PrintLine(
-        "The backup is restored, and these credentials are valid. Revoke again those that you had revoked since.");
-    std::fputs(FormatCredentials(valid, /*as_json=*/false).c_str(), stdout);
-  }
-  return Status::Ok();
+  if (valid.credentials().empty()) return std::string("The backup is restored. No client has a valid profile.\n");
+  return "The backup is restored, and these credentials are valid. Revoke again those that you had revoked since.\n" +
+         FormatCredentials(valid, /*as_json=*/false);
 }
 
 // A script that repeats `init` on a node that has lost its data must not found a second cluster beside the first.
@@ -147,9 +143,11 @@ Status FoundCluster(const InitArguments& arguments, NodePlan& plan, const NodeSe
   RETURN_IF_ERROR(
       setup.StageCertificates(plan, ca.pem(), server::IssueNodeCertificate(ca, plan.name, plan.client.host)));
   if (!arguments.backup.empty()) RETURN_IF_ERROR(RestoreBackup(arguments, plan, ca, setup));
-  RETURN_IF_ERROR(PrepareState(arguments, &plan, setup));
+  ASSIGN_OR_RETURN(const std::string report, PrepareState(arguments, &plan, setup));
   if (!arguments.backup.empty()) RETURN_IF_ERROR(setup.CheckIsFree(plan));
-  return setup.Commit(plan);
+  RETURN_IF_ERROR(setup.Commit(plan));
+  std::fputs(report.c_str(), stdout);
+  return Status::Ok();
 }
 
 Status CheckIsRepetition(const InitArguments& arguments, const NodePlan& plan, const server::ServeFlags& existing,

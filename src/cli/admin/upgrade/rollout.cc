@@ -58,16 +58,20 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
 }
 
 // In a cluster that lists its nodes' keys, as one from `quorate init` does, the leader promotes each learner that has
-// caught up. Elsewhere, an operator decides. A learner serves no linearizable read, so this compares log positions.
+// caught up. Elsewhere, an operator decides. Only root may see that list.
+Status CheckLearnerAwaitsNoVote(client::EtcdClient& cluster) {
+  const Result<v1::CredentialList> list = setup::ListCredentials(cluster);
+  if (!list.ok()) return IsAway(list.status()) ? list.status() : Status::Ok();
+  const bool will_vote = std::ranges::contains(list->credentials(), v1::Credential::NODE, &v1::Credential::kind);
+  return will_vote ? Status::Unavailable("has no vote yet") : Status::Ok();
+}
+
+// A learner serves no linearizable read, so this compares log positions.
 Status CheckLearner(const etcdserverpb::StatusResponse& learner, client::EtcdClient& cluster) {
   ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse voter, cluster.MemberStatus());
   if (learner.raftappliedindex() == 0 || learner.raftappliedindex() + kEntriesBehindMax < voter.raftindex())
     return Status::Unavailable("is catching up");
-
-  const Result<v1::CredentialList> list = setup::ListCredentials(cluster);
-  const bool will_vote =
-      list.ok() && std::ranges::contains(list->credentials(), v1::Credential::NODE, &v1::Credential::kind);
-  return will_vote ? Status::Unavailable("has no vote yet") : Status::Ok();
+  return CheckLearnerAwaitsNoVote(cluster);
 }
 
 // Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
@@ -118,7 +122,10 @@ Status CheckRelayedHealth(const etcdserverpb::Member& listed, client::EtcdClient
                            .value_or(std::vector<health::HealthReport>());
   const auto report = std::ranges::find(reports, ReplicaId(listed.id()), &health::HealthReport::id);
   const health::MemberStatus* seen = report == reports.end() ? nullptr : reports.front().FindMember(report->id);
-  if (seen == nullptr) return Status::Unavailable("has no port for clients, and does not report to the other members");
+  if (seen == nullptr || !seen->reachable) {
+    const std::string cause = listed.clienturls().empty() ? "has no port for clients, and " : "";
+    return Status::Unavailable(cause + "does not report to the other members");
+  }
   const Result<env::HostPort> peer = server::ParseAddress(listed.peerurls().empty() ? "" : listed.peerurls(0));
   if (peer.ok()) member->host = peer->host;
   member->version = report->version;
@@ -128,8 +135,9 @@ Status CheckRelayedHealth(const etcdserverpb::Member& listed, client::EtcdClient
   if (!report->leader) return Status::Unavailable("knows no leader");
   if (report->installing || report->lag_seconds > 1 || seen->is_voter != member->is_voter)
     return Status::Unavailable("is catching up");
-  if (report->disk_full || report->integrity.quarantined != 0)
+  if (report->disk_full || report->alarm_no_space || report->alarm_corrupt || report->integrity.quarantined != 0)
     return Status::Unavailable("has a problem: see quorate doctor");
+  if (listed.islearner() && !seen->NeverVotes()) RETURN_IF_ERROR(CheckLearnerAwaitsNoVote(client));
   return report->spaces == 0 ? Status::Ok() : CheckReplicasOf(listed.name(), client, member);
 }
 
@@ -165,14 +173,21 @@ Result<Rollout> FetchRollout(const ConnectionArguments& connection) {
     Rollout::Member& member = rollout.members.emplace_back();
     member.name = listed.name().empty() ? Hex(listed.id()) : listed.name();
     member.is_voter = !listed.islearner();
-    const Status healthy = listed.clienturls().empty()
-                               ? CheckRelayedHealth(listed, *client, &member)
-                               : CheckMemberHealth(listed, *client, connection, &member, &rollout);
+    // The admin socket gives no credentials for the members' client ports.
+    const bool is_relayed = listed.clienturls().empty() || connection.admin_socket != nullptr;
+    const Status healthy = is_relayed ? CheckRelayedHealth(listed, *client, &member)
+                                      : CheckMemberHealth(listed, *client, connection, &member, &rollout);
     member.problem = Printable(healthy.message());
   }
-  // If no member has a client port, only the admin socket reports the cluster's level. The members are checked above.
-  Rollout::Member local;
-  if (rollout.feature_level == 0) static_cast<void>(FetchBuildInfo(client->current(), &local, &rollout));
+  // If all reports were relayed, only the admin socket tells the cluster's level, and the incarnation of its own
+  // member.
+  if (rollout.feature_level == 0) {
+    Rollout::Member local;
+    static_cast<void>(FetchBuildInfo(client->current(), &local, &rollout));
+    for (int at = 0; at < list.members_size(); ++at) {
+      if (list.members(at).id() == list.header().member_id()) rollout.members[at].incarnation = local.incarnation;
+    }
+  }
   std::sort(rollout.members.begin(), rollout.members.end(),
             [](const auto& a, const auto& b) { return std::tie(a.is_leader, a.name) < std::tie(b.is_leader, b.name); });
   return rollout;

@@ -15,7 +15,8 @@ struct WaitArguments : ConnectionArguments {
   double wait_seconds = 300;
 };
 
-int WaitForMembers(const WaitArguments& arguments) {
+int WaitForMembers(WaitArguments arguments) {
+  arguments.space.clear();  // Only the space `default` knows the members, which report on all of their replicas.
   const Result<Rollout> rollout = WaitUntilHealthy(arguments, arguments.wait_seconds);
   if (const Status healthy = CheckAllHealthy(rollout); !healthy.ok()) return Fail("wait", healthy);
 
@@ -35,7 +36,8 @@ void AddWait(CLI::App& app, Action* action) {
   AddDataDirOption(*command, arguments.get());
   command->footer(
       "Success prints nothing. After the timeout, the command fails and names a member\n"
-      "that is unreachable, is lagging or has an alarm.\n"
+      "that is unreachable, is lagging or has an alarm. With root's credentials, it also\n"
+      "waits for the vote of a node from `quorate join`. It covers all spaces.\n"
       "Example:\n"
       "  systemctl restart quorate && quorate wait --timeout 10m");
   command->callback([arguments, action] { *action = [arguments] { return WaitForMembers(*arguments); }; });
