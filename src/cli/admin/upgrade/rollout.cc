@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "cli/admin/setup/credentials_client.h"
+#include "cli/common/start_command.h"
 #include "client/retry.h"
 #include "monitor/health/health_report.h"
 #include "node/config/config.h"
