@@ -18,7 +18,15 @@ set(QUORATE_QUICK_SUITES
     process.addresses compat.failover compat.import zookeeper.znode zookeeper.watches zookeeper.pauses consul.agent consul.operating
     spaces.lifecycle spaces.routing sites.layouts access.undo transactions transactions.cross_space)
 
+# These suites would have the label `process`, but run only in `make test-full`, so that CI stays 15 minutes below its limit. They test
+# tools for developers, or add variants to a feature that another suite covers in CI.
+set(QUORATE_FULL_ONLY_SUITES browser.trace_page compat.npm process.build process.kubernetes_load process.rolled_back.paxos
+                             process.truncated_log.zab)
+
 function(quorate_labelled_test name label protocol)
+  if(name IN_LIST QUORATE_FULL_ONLY_SUITES)
+    set(label matrix)
+  endif()
   quorate_add_test(${name} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 3600
                        ENVIRONMENT "QUORATE_BINARY=$<TARGET_FILE:quorate>;QUORATE_PROTOCOL=${protocol}")
@@ -150,6 +158,8 @@ quorate_labelled_test(transactions.cross_space_faults matrix raft ${Python3_EXEC
                       ${CMAKE_CURRENT_SOURCE_DIR}/transactions/cross_space_faults_test.py)
 set_tests_properties(transactions.cross_space_faults PROPERTIES SKIP_RETURN_CODE 77)
 quorate_process_test(client_library.installed client_library/client_library_test.py)
+quorate_labelled_test(client_library.fetched matrix raft ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/client_library/client_library_test.py
+                      --slow)
 add_executable(lock_cases client_library/lock_cases.cc)
 target_link_libraries(lock_cases PRIVATE quorate_client_library gtest gtest_main)
 target_compile_options(lock_cases PRIVATE ${QUORATE_TEST_OPTIONS})

@@ -114,5 +114,5 @@ def guide_javascript_example_runs():
 
 
 if __name__ == "__main__":
-    run([guide_cpp_examples_run_with_the_installed_library, program_built_with_the_fetched_library_survives_a_node_failure,
-         guide_python_example_runs, guide_javascript_example_runs])
+    run([guide_cpp_examples_run_with_the_installed_library, guide_python_example_runs, guide_javascript_example_runs],
+        slow=[program_built_with_the_fetched_library_survives_a_node_failure])
