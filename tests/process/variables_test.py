@@ -21,7 +21,7 @@ NO_CLIENT = ("serve", "local", "demo", "kubernetes", "zookeeper", "init", "join"
              "tls", "completion", "man", "version", "licenses")
 # These talk to the whole cluster. The first three apply the space to the result, to the steps or to the user, and the others name
 # spaces in their arguments or concern none.
-FOR_ALL_SPACES = ("doctor", "dtx run", "credentials ", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level")
+FOR_ALL_SPACES = ("doctor", "dtx run", "credentials ", "space ", "standby ", "bench dtx", "limit set", "limit remove", "log-level", "wait")
 # `consul` talks to the host's agent, and takes its TLS settings only from Consul's variables.
 REPLACEMENTS = {"etcdctl del": "k --endpoints {at}", "consul kv delete": "-http-addr {at} k"}
 ID = "1700000000000-a"
