@@ -349,7 +349,9 @@ def etcd_forms_a_cluster_of_ipv6_peers_on_the_ipv4_wildcard():
                           f"--advertise-client-urls http://[{host}]:237{number}", f"n{number}")
         for number, host in enumerate(NODES):
             wait_for("a write", lambda: quorate("put", "key", "value", "--endpoints", f"[{host}]:237{number}"))
-        assert etcdctl("endpoint", "status", "--cluster", "--endpoints", "127.0.0.1:2370").count("http://[fd00::") == 3
+        # A member may serve a write before its own client URL is committed.
+        status = ("endpoint", "status", "--cluster", "--endpoints", "127.0.0.1:2370")
+        wait_for("the URLs of all members", lambda: etcdctl(*status).count("http://[fd00::") == 3)
 
 
 def a_zoo_cfg_forms_an_ensemble_of_ipv6_peers():
