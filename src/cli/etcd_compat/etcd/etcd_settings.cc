@@ -8,6 +8,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/quantities.h"
 #include "cli/etcd_compat/etcd/bitnami.h"
 #include "cli/etcd_compat/etcd/etcd_options.h"
 #include "toolkit/fields.h"
