@@ -26,7 +26,8 @@ def rolling_upgrade(cluster, step, *flags):
 
     Returns the exit status, the members in the order visited, and the error output.
     """
-    with subprocess.Popen([QUORATE, "upgrade", "run", "--endpoints", cluster.endpoints, *flags, "--", "sh", "-c", 'echo "take $UPGRADE_NAME"'],
+    endpoints = [] if "--data-dir" in flags else ["--endpoints", cluster.endpoints]
+    with subprocess.Popen([QUORATE, "upgrade", "run", *endpoints, *flags, "--", "sh", "-c", 'echo "take $UPGRADE_NAME"'],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as rolling:
         visited = []
         for line in rolling.stdout:
@@ -75,6 +76,13 @@ def a_rolling_upgrade_stops_at_an_unhealthy_member():
         assert [quorate("upgrade", step, at=cluster.members).returncode for step in ("check", "finish")] == [1, 1]
 
 
+def a_rolling_upgrade_through_the_admin_socket_visits_its_own_member_too():
+    with Cluster(3) as cluster:
+        wait_healthy(cluster.members)
+        status, visited, errors = retry_rolling_upgrade(cluster, restart, "--data-dir", cluster.members[0].data_dir, "--wait", str(PATIENCE_SECONDS))
+        assert status == 0 and sorted(member.name for member in visited) == ["n1", "n2", "n3"], errors
+
+
 def wait_returns_only_once_every_member_has_caught_up():
     with Cluster(3, start=False) as cluster:
         *early, late = cluster.members
@@ -94,4 +102,4 @@ def wait_returns_only_once_every_member_has_caught_up():
 
 
 run([a_downgrade_stays_possible_until_the_upgrade_is_finished, a_rolling_upgrade_stops_at_an_unhealthy_member,
-     wait_returns_only_once_every_member_has_caught_up])
+     a_rolling_upgrade_through_the_admin_socket_visits_its_own_member_too, wait_returns_only_once_every_member_has_caught_up])

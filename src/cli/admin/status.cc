@@ -89,13 +89,6 @@ std::vector<server::health::HealthReport> AskVitals(const client::Endpoint& endp
   return server::health::DecodeHealthReports(answer).value_or(std::vector<server::health::HealthReport>());
 }
 
-std::optional<v1::Contents> FetchContents(client::EtcdClient& client) {
-  v1::Contents contents;
-  const Status status =
-      client.Invoke("/quorate.v1.Spaces/Count", v1::CountRequest(), &contents, client::EtcdClient::Effect::kRead);
-  return status.ok() ? std::optional(contents) : std::nullopt;
-}
-
 Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& arguments) {
   Report report;
   report.endpoint = endpoint;
@@ -108,7 +101,7 @@ Report AskStatus(const client::Endpoint& endpoint, const ConnectionArguments& ar
   Result<etcdserverpb::StatusResponse> status = report.client->MemberStatus();
   if (status.ok()) {
     report.status = *std::move(status);
-    report.contents = FetchContents(*report.client);
+    if (const Result<v1::Contents> contents = FetchContents(*report.client); contents.ok()) report.contents = *contents;
     report.build = AskBuild(endpoint);
     if (report.build.empty()) return report;
     report.reactors = AskReactors(endpoint);
@@ -300,6 +293,13 @@ int RunStatusOfCluster(ConnectionArguments arguments) {
 }
 
 }  // namespace
+
+Result<v1::Contents> FetchContents(client::EtcdClient& client) {
+  v1::Contents contents;
+  RETURN_IF_ERROR(
+      client.Invoke("/quorate.v1.Spaces/Count", v1::CountRequest(), &contents, client::EtcdClient::Effect::kRead));
+  return contents;
+}
 
 Status UseAllMembers(const etcdserverpb::MemberListResponse& list, ConnectionArguments* arguments) {
   std::vector<std::string> urls;

@@ -12,11 +12,11 @@
 #include "cli/admin/commands.h"
 #include "cli/admin/setup/credentials_client.h"
 #include "cli/admin/setup/node_setup.h"
+#include "cli/admin/status.h"
 #include "cli/common/subprocess.h"
 #include "env/posix/os_random.h"
 #include "node/credentials/key_file.h"
 #include "node/process/child_process.h"
-#include "quorate/spaces.pb.h"
 #include "toolkit/output.h"
 
 namespace quorate::cli {
@@ -94,9 +94,7 @@ Result<v1::CredentialList> RevokeUnwanted(client::EtcdClient& client, bool keeps
 // A backup does not record the ports of its cluster, but its data shows which clients will come back. DNS is not
 // opened this way, because it answers without credentials.
 Status OpenPortsForRestoredData(client::EtcdClient& client, NodePlan* plan) {
-  v1::Contents contents;
-  RETURN_IF_ERROR(
-      client.Invoke("/quorate.v1.Spaces/Count", v1::CountRequest(), &contents, client::EtcdClient::Effect::kRead));
+  ASSIGN_OR_RETURN(const v1::Contents contents, FetchContents(client));
   ASSIGN_OR_RETURN(const v1::CredentialList list, ListCredentials(client));
 
   const bool has_zookeeper_clients =

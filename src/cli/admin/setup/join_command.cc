@@ -146,7 +146,7 @@ Status ReportProgress(const JoinToken& token, const server::ServeFlags& node, bo
         "was down, stop it, move " +
         setup.member().string() + " away, and join again.");
   } else {
-    PrintLine("The node " + node.name + " takes part once it has caught up; quorate wait waits for that.");
+    PrintLine("The node " + node.name + " takes part once it has caught up. To wait for that, run: quorate wait");
   }
   if (list.members_size() == 2) PrintLine("A cluster of two nodes tolerates no failure. Join a third one.");
   return Status::Ok();

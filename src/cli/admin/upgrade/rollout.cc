@@ -60,7 +60,7 @@ Result<etcdserverpb::MemberListResponse> ListMembersLinearizable(client::EtcdCli
 
 // In a cluster that lists its nodes' keys, as one from `quorate init` does, the leader promotes each learner that has
 // caught up. Elsewhere, an operator decides. Only root may see that list.
-Status CheckLearnerAwaitsNoVote(client::EtcdClient& cluster) {
+Status CheckNoPromotionIsPending(client::EtcdClient& cluster) {
   const Result<v1::CredentialList> list = setup::ListCredentials(cluster);
   if (!list.ok()) return IsAway(list.status()) ? list.status() : Status::Ok();
   const bool will_vote = std::ranges::contains(list->credentials(), v1::Credential::NODE, &v1::Credential::kind);
@@ -72,7 +72,7 @@ Status CheckLearner(const etcdserverpb::StatusResponse& learner, client::EtcdCli
   ASSIGN_OR_RETURN(const etcdserverpb::StatusResponse voter, cluster.MemberStatus());
   if (learner.raftappliedindex() == 0 || learner.raftappliedindex() + kEntriesBehindMax < voter.raftindex())
     return Status::Unavailable("is catching up");
-  return CheckLearnerAwaitsNoVote(cluster);
+  return CheckNoPromotionIsPending(cluster);
 }
 
 // Fills in `member` and the cluster-wide fields of `rollout`. An error describes why the member is unhealthy.
@@ -138,7 +138,7 @@ Status CheckRelayedHealth(const etcdserverpb::Member& listed, client::EtcdClient
     return Status::Unavailable("is catching up");
   if (report->disk_full || report->alarm_no_space || report->alarm_corrupt || report->integrity.quarantined != 0)
     return Status::Unavailable("has a problem: see quorate doctor");
-  if (listed.islearner() && !seen->NeverVotes()) RETURN_IF_ERROR(CheckLearnerAwaitsNoVote(client));
+  if (listed.islearner() && !seen->NeverVotes()) RETURN_IF_ERROR(CheckNoPromotionIsPending(client));
   return report->spaces == 0 ? Status::Ok() : CheckReplicasOf(listed.name(), client, member);
 }
 

@@ -34,7 +34,8 @@ struct Rollout {
   std::uint32_t CommonFeatureLevel() const;  // The highest level that every member supports.
 };
 
-// Queries every member at its own client URLs, if it has any. Fails if the linearizable read of the member list fails.
+// Queries every member at its own client URLs. If it has none, or `connection` uses the admin socket, its relayed
+// health report counts instead. Fails if the linearizable read of the member list fails.
 Result<Rollout> FetchRollout(const ConnectionArguments& connection);
 
 // Polls until all members are healthy or `seconds` have passed, and returns the last result. `restarting` counts as
