@@ -24,6 +24,7 @@ namespace {
 constexpr double kJoinCallSeconds = 20;
 constexpr std::chrono::milliseconds kCatchUpPollInterval(200);
 constexpr std::chrono::seconds kCatchUpWaitMax(60);
+constexpr std::chrono::seconds kPromotionWaitMax(10);
 
 struct JoinArguments {
   std::string token;
@@ -130,15 +131,23 @@ bool AwaitCatchUp(const std::string& own_address, const NodeSetup& setup) {
   return retry.Until([&] { return ListMembersAt(own_address, /*is_linearizable=*/true, setup).ok(); });
 }
 
+bool IsVoter(const std::string& name, const etcdserverpb::MemberListResponse& list) {
+  return std::ranges::any_of(list.members(),
+                             [&name](const auto& member) { return member.name() == name && !member.islearner(); });
+}
+
 Status ReportProgress(const JoinToken& token, const server::ServeFlags& node, bool is_running, const NodeSetup& setup) {
   const bool has_caught_up = is_running && AwaitCatchUp(node.listen_etcd, setup);
-  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list,
-                   ListMembersAt(token.endpoints, /*is_linearizable=*/false, setup));
-  const auto is_own_vote = [&node](const auto& member) { return member.name() == node.name && !member.islearner(); };
+
+  // The cluster promotes a node shortly after it has caught up, unless its role is not to vote.
+  client::Retry retry({.pause = kCatchUpPollInterval, .timeout = kPromotionWaitMax});
+  const auto list_members = [&] { return ListMembersAt(token.endpoints, /*is_linearizable=*/false, setup); };
+  const auto is_final = [&](const auto& list) { return !has_caught_up || (list.ok() && IsVoter(node.name, *list)); };
+  ASSIGN_OR_RETURN(const etcdserverpb::MemberListResponse list, retry.Until(list_members, is_final));
 
   if (has_caught_up) {
-    PrintLine("The node " + node.name + " has caught up" +
-              (std::ranges::any_of(list.members(), is_own_vote) ? ", and votes." : "."));
+    PrintLine("The node " + node.name + " has caught up, " +
+              (IsVoter(node.name, list) ? "and votes." : "but does not vote: see quorate status --cluster."));
   } else if (is_running) {
     PrintLine(
         "The node " + node.name +
