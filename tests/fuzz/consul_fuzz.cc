@@ -107,8 +107,11 @@ void Run(std::string_view input) {
   if (input.empty()) return;
   host::TestMember member;
   CountingRandom random;
-  frontend::consul::Api api({.node = "n1", .acl = {.enabled = input[0] % 2 != 0, .master_token = "master"}},
-                            {member.backend, member.machine->consul(), member.executor, member.clock, random});
+  frontend::consul::Options options;
+  options.node = "n1";
+  options.acl.enabled = input[0] % 2 != 0;
+  options.acl.master_token = "master";
+  frontend::consul::Api api(options, {member.backend, member.machine->consul(), member.executor, member.clock, random});
   std::list<Exchange> exchanges;
   std::string id;
   for (input.remove_prefix(1); !input.empty() && exchanges.size() < 32;) {

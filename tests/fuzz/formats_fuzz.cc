@@ -425,8 +425,12 @@ bool RunPeerNotice(std::string_view input) {
 Inputs HealthReportSeeds() {
   server::health::HealthReport report;
   report.id = report.leader = ReplicaId(1);
-  for (const std::uint64_t id : {1, 2, 3})
-    report.members.push_back({.id = ReplicaId(id), .name = "n", .reachable = id < 3});
+  for (const std::uint64_t id : {1, 2, 3}) {
+    auto& member = report.members.emplace_back();
+    member.id = ReplicaId(id);
+    member.name = "n";
+    member.reachable = id < 3;
+  }
   report.certificates.push_back({"--cert-file", "a.pem", 100, ""});
   report.disk = {1, 100};
   report.size_bytes = report.quota_bytes = report.syncs = report.connections = report.wall_ms = 1000;

@@ -220,7 +220,8 @@ std::string PartitionsSeed() {
 // Each seed begins with a put, so that the other steps find a key.
 Inputs RequestSeeds() {
   const coord::RangeQuery range{{"a", "z", 1}, {1, 100}};
-  const coord::TxnRequest txn{{{.target = coord::Compare::Target::kValue, .key = "k"}}, {range.range}, {}};
+  const coord::Compare compare{.target = coord::Compare::Target::kValue, .key = "k", .end = "", .value = ""};
+  const coord::TxnRequest txn{{compare}, {range.range}, {}};
   const std::uint64_t id = 5, none = 0;
   const GroupId space = Node().space();
   Inputs seeds = {EncodeCall(MessageType::kRead, 2, true, true, coord::Query(range)) +

@@ -15,6 +15,11 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
+// clang lacks gnu::noipa. Its builds do not need it: they are unoptimized, or fuzzers that run tasks on one thread.
+#ifdef __clang__
+#pragma clang diagnostic ignored "-Wunknown-attributes"
+#endif
+
 namespace quorate {
 namespace {
 

@@ -61,7 +61,7 @@ Result<NodeInfo> FindNodeByName(const Nodes& nodes, const std::string& name) {
 void SpaceAdmin::RunWithLatestTable(std::function<void(Done)> attempt, Done done, int attempts) {
   const auto retry =
       lifetime_.Guard([this, attempt, done, attempts] { RunWithLatestTable(attempt, done, attempts - 1); });
-  auto run = [this, attempt = std::move(attempt), done = std::move(done), retry, attempts,
+  auto run = [attempt = std::move(attempt), done = std::move(done), retry, attempts,
               alive = lifetime_.token()](const Status& barrier_status) {
     if (alive.expired()) return;
     if (!barrier_status.ok()) return done(barrier_status);
