@@ -116,10 +116,16 @@ quorate_precompiled_header(test ${QUORATE_TEST_OPTIONS})
 set(QUORATE_BELOW_STATE_MACHINE base txn env consensus wal replica store store_rocksdb ledger_proto net dns client client_library
                                 ledger_client load)
 
+function(quorate_use_precompiled_header target header)
+  if(NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)  # CMake would warn once for each target.
+    target_precompile_headers(${target} REUSE_FROM quorate_precompiled_${header})
+  endif()
+endfunction()
+
 # Gives a test program, or a target of cold code, the options that compile fastest. `header` is test or cold.
 function(quorate_compile_quickly target header)
   target_compile_options(${target} PRIVATE ${QUORATE_TEST_OPTIONS})
-  target_precompile_headers(${target} REUSE_FROM quorate_precompiled_${header})
+  quorate_use_precompiled_header(${target} ${header})
 endfunction()
 
 # Sets `out` to those of `files` that were edited since their units in `folder` were made. If there are many, as after a change of branch,
@@ -225,9 +231,9 @@ function(quorate_library name)
     quorate_units(sources "${files}" units)
     target_sources(quorate_${name} PRIVATE ${sources})
     if(name IN_LIST QUORATE_BELOW_STATE_MACHINE)
-      target_precompile_headers(quorate_${name} REUSE_FROM quorate_precompiled_standard)
+      quorate_use_precompiled_header(quorate_${name} standard)
     else()
-      target_precompile_headers(quorate_${name} REUSE_FROM quorate_precompiled_server)
+      quorate_use_precompiled_header(quorate_${name} server)
     endif()
   endif()
 endfunction()
